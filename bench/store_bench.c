@@ -144,7 +144,7 @@ static void deliver(struct bench *bench, struct ph_arena *arena, unsigned number
         .total_bytes = header_len + body_len,
         .internal_date_ms = (int64_t)(ph_real_us(&ph_clock_system) / 1000),
     };
-    must(ph_mailbox_append(bench->mailboxes, &delivery, ph_bytes_of(user, (size_t)user_len),
+    must(ph_mailbox_append(bench->mailboxes, &delivery, ph_id_stored(ph_bytes_of(user, (size_t)user_len)),
                            PH_BYTES("INBOX"), &message, &plan, &err),
          &err, "append");
     must(ph_db_apply(bench->db, &plan, &err), &err, "apply");
@@ -257,7 +257,7 @@ static void delete_all(struct ph_maildrop *drop)
 static void run_maildrop(struct bench *bench)
 {
     struct ph_error err = {0};
-    const struct ph_access user = {.user = PH_BYTES("user0@example.org")};
+    const struct ph_access user = {.user = ph_id_stored(PH_BYTES("user0@example.org"))};
     struct ph_maildrop *drop;
     uint64_t started_us = ph_mono_us(&ph_clock_system);
     must(ph_maildrop_open(bench->mailboxes, &user, &drop, &err), &err, "open");

@@ -65,17 +65,21 @@ void ph_account_states_observe(struct ph_account_states *states, ph_account_stat
 
 /* ---- In memory ---- */
 
-/* An empty VALUE removes the item. Reports whether the value changed. */
-static bool remember(struct ph_account_states *states, struct key key, struct ph_bytes value)
+/* An empty VALUE removes the item. Reports whether the value changed. The caller holds the lock. */
+static bool replace_item(struct ph_account_states *states, struct key key, struct ph_bytes value)
 {
-    pthread_mutex_lock(&states->lock);
     struct ph_state_item *item = ph_state_cache_find(&states->items, key.state, key.name);
     const bool is_changed = item == NULL ? value.len > 0 : !ph_bytes_eq(item->value, value);
     if (is_changed) {
         const uint64_t mark = atomic_fetch_add(&states->mark, 1) + 1;
         const bool was_set = item != NULL;
         if (was_set) {
-            ph_state_cache_remove(&states->items, item);
+            const struct ph_record_kind *kind = ph_record_kind(key.state);
+            if (kind != NULL && (kind->effects & PH_IS_KEPT) != 0) {
+                ph_state_cache_retire(&states->items, item);
+            } else {
+                ph_state_cache_remove(&states->items, item);
+            }
         }
         item = value.len > 0 ? ph_state_cache_add(&states->items, key.state, key.name, value) : NULL;
         if (item != NULL) {
@@ -88,6 +92,13 @@ static bool remember(struct ph_account_states *states, struct key key, struct ph
     if (item != NULL) {
         item->epoch = states->epoch;
     }
+    return is_changed;
+}
+
+static bool remember(struct ph_account_states *states, struct key key, struct ph_bytes value)
+{
+    pthread_mutex_lock(&states->lock);
+    const bool is_changed = replace_item(states, key, value);
     pthread_mutex_unlock(&states->lock);
     return is_changed;
 }
@@ -112,6 +123,19 @@ bool ph_account_state_get(struct ph_account_states *states, enum ph_account_stat
     }
     pthread_mutex_unlock(&states->lock);
     return item != NULL;
+}
+
+struct ph_bytes ph_account_state_view(struct ph_account_states *states, enum ph_account_state state,
+                                      struct ph_bytes name)
+{
+    if (!ph_account_state_is_used(states, state)) {
+        return PH_BYTES("");
+    }
+    pthread_mutex_lock(&states->lock);
+    const struct ph_state_item *item = ph_state_cache_find(&states->items, (int)state, name);
+    const struct ph_bytes value = item == NULL ? PH_BYTES("") : item->value;
+    pthread_mutex_unlock(&states->lock);
+    return value;
 }
 
 bool ph_account_state_is_used(struct ph_account_states *states, enum ph_account_state state)
@@ -190,21 +214,6 @@ uint64_t ph_account_states_now_us(const struct ph_account_states *states)
     return ph_real_us(states->clock);
 }
 
-int ph_account_check_not_moving(struct ph_account_states *states, struct ph_bytes user, struct ph_error *err)
-{
-    PH_LOCAL_ARENA(arena);
-    struct ph_bytes from = user;
-    struct ph_bytes to = user;
-    if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, user, &arena, &to) ||
-        ph_account_state_get(states, PH_ACCOUNT_MOVING_FROM, user, &arena, &from)) {
-        return ph_fail(
-            err, PH_EBUSY,
-            "the user is being renamed; if that was interrupted, run `posthouse user rename %.*s %.*s`",
-            (int)from.len, (const char *)from.ptr, (int)to.len, (const char *)to.ptr);
-    }
-    return PH_OK;
-}
-
 /* ---- In the store ---- */
 
 static bool parse_key(struct ph_bytes text, struct key *out_key)
@@ -242,50 +251,60 @@ static struct ph_account_change change_of(enum ph_account_state state, struct ph
                                       ph_change_feed_hash(value)};
 }
 
-static int publish(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
-                   struct ph_bytes value, struct ph_error *err)
+static bool is_stored(enum ph_account_state state)
 {
-    const unsigned effects = ph_record_kind((int)state)->effects;
-    const bool is_stored = (effects & PH_IS_ANNOUNCED) == 0;
-    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
-    const struct key key = {(int)state, user};
-    struct ph_arena arena;
+    return (ph_record_kind((int)state)->effects & PH_IS_ANNOUNCED) == 0;
+}
+
+/* The rows are in one partition, so they are written together. */
+int ph_account_states_set(struct ph_account_states *states, const struct ph_state_change *changes,
+                          size_t count, struct ph_error *err)
+{
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     ph_plan_init(&plan, &arena);
-    plan.is_everywhere = (effects & PH_IS_EVERYWHERE) != 0 && ph_db_may_lag(states->db);
-    const struct ph_account_change change = change_of(state, user, value, &arena);
-    if (is_stored) {
-        ph_store_annotation_change(&plan, PH_STAGE_TRUTH, &id, change.text, change.is_set ? &value : NULL);
-    }
+    struct ph_bytes *notices = ph_arena_zalloc(&arena, count * sizeof *notices);
     pthread_mutex_lock(&states->update_lock);
-    const struct ph_bytes notice =
-        states->feed == NULL ? PH_BYTES("") : ph_change_feed_add(states->feed, &change, &plan);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_state_change *one = &changes[i];
+        const struct ph_account_change change = change_of(one->state, one->name, one->value, &arena);
+        plan.is_everywhere |=
+            (ph_record_kind((int)one->state)->effects & PH_IS_EVERYWHERE) != 0 && ph_db_may_lag(states->db);
+        if (is_stored(one->state)) {
+            ph_store_annotation_change(&plan, PH_STAGE_TRUTH, &id, change.text,
+                                       change.is_set ? &one->value : NULL);
+        }
+        notices[i] = states->feed == NULL ? PH_BYTES("") : ph_change_feed_add(states->feed, &change, &plan);
+    }
     const int result = plan.count == 0 ? PH_OK : ph_db_apply(states->db, &plan, err);
-    if (result == PH_OK && states->feed != NULL) {
-        ph_change_feed_skip(states->feed, notice);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        if (states->feed != NULL) {
+            ph_change_feed_skip(states->feed, notices[i]);
+        }
+        if (is_stored(changes[i].state)) {
+            (void)remember(states, (struct key){(int)changes[i].state, changes[i].name}, changes[i].value);
+        }
     }
-    if (result == PH_OK && is_stored) {
-        (void)remember(states, key, value);
-    }
-    if (result == PH_OK || !is_stored) {
-        notify(states, key, change.is_set);
+    for (size_t i = 0; i < count; i++) {
+        if (result == PH_OK || !is_stored(changes[i].state)) {
+            notify(states, (struct key){(int)changes[i].state, changes[i].name}, changes[i].value.len > 0);
+        }
     }
     pthread_mutex_unlock(&states->update_lock);
-    ph_arena_fini(&arena);
     return result;
 }
 
 int ph_account_state_set(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
                          struct ph_bytes value, struct ph_error *err)
 {
-    return publish(states, state, user, value, err);
+    return ph_account_states_set(states, &(struct ph_state_change){state, user, value}, 1, err);
 }
 
 int ph_account_state_announce(struct ph_account_states *states, enum ph_account_state state,
                               struct ph_bytes text, struct ph_error *err)
 {
-    return publish(states, state, text, PH_BYTES("1"), err);
+    return ph_account_state_set(states, state, text, PH_BYTES("1"), err);
 }
 
 void ph_account_announce_with(struct ph_account_states *states, struct ph_plan *plan,
@@ -310,6 +329,23 @@ static void remove_unconfirmed(struct ph_account_states *states, struct ph_arena
     }
 }
 
+/* The rows are not in the order of their writes, so all of them take effect at once. */
+static void remember_rows(struct ph_account_states *states, struct ph_state_rows *rows)
+{
+    struct key *changed = ph_arena_alloc(&rows->arena, (rows->list.count + 1) * sizeof *changed);
+    size_t count = 0;
+    pthread_mutex_lock(&states->lock);
+    for (size_t i = 0; i < rows->list.count; i++) {
+        const struct ph_annotation *row = &rows->list.items[i];
+        count +=
+            parse_key(row->key, &changed[count]) && replace_item(states, changed[count], row->value) ? 1 : 0;
+    }
+    pthread_mutex_unlock(&states->lock);
+    for (size_t i = 0; i < count; i++) {
+        notify(states, changed[i], true);
+    }
+}
+
 /* Rows are copied first: an observer may use the store. */
 static int reload(struct ph_account_states *states, bool is_everywhere, struct ph_error *err)
 {
@@ -320,12 +356,7 @@ static int reload(struct ph_account_states *states, bool is_everywhere, struct p
     (void)ph_db_set_everywhere(was_everywhere);
     if (result == PH_OK) {
         states->epoch++;
-        for (size_t i = 0; i < rows.list.count; i++) {
-            struct key key;
-            if (parse_key(rows.list.items[i].key, &key) && remember(states, key, rows.list.items[i].value)) {
-                notify(states, key, true);
-            }
-        }
+        remember_rows(states, &rows);
         remove_unconfirmed(states, &rows.arena);
     }
     ph_state_rows_fini(&rows);
@@ -348,7 +379,7 @@ static int apply_change(void *ctx, const struct ph_account_change *change, bool 
     PH_LOCAL_ARENA(arena);
     int result = PH_OK;
     if (kind == NULL || (kind->effects & PH_IS_ANNOUNCED) == 0) {
-        result = ph_record_get(states->db, PH_RECORD_STATES, PH_BYTES(""), change->text, &arena, &value, err);
+        result = ph_record_get(states->db, PH_RECORD_STATES, PH_NO_ID, change->text, &arena, &value, err);
     }
     if (result == PH_OK && (remember(states, key, value) || is_news)) {
         notify(states, key, value.len > 0 || (is_news && change->is_set));

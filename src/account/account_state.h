@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The exceptional states of accounts and addresses: suspended, restricted, renamed, removed (account/records.def). Few have one, so every process holds all
- * of them in memory, and a login or a delivery checks them without a statement.
+ * The exceptional states of accounts and addresses: suspended, restricted, renamed (account/records.def). Few have one, so every process
+ * holds all of them in memory, and a login or a delivery checks them without a statement.
  *
  * A change through this object applies immediately. On a store that other nodes share, ph_account_states_poll finds their changes.
- * Names are canonical. Threads: any. Lookups never block on the store.
+ * A name is the text of an id, or a canonical address or term. Threads: any. Lookups never block on the store.
  */
 #ifndef PH_AUTH_ACCOUNT_STATE_H
 #define PH_AUTH_ACCOUNT_STATE_H
@@ -46,6 +46,10 @@ void ph_account_states_observe(struct ph_account_states *states, ph_account_stat
 /* Reports whether USER has STATE. With ARENA, also copies its value. */
 bool ph_account_state_get(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
                           struct ph_arena *arena, struct ph_bytes *out_value);
+/* Returns the value of a state with the effect PH_IS_KEPT, or nothing. It stays valid until STATES is freed, as do the texts that
+ * ph_account_state_each gives for such a state. */
+struct ph_bytes ph_account_state_view(struct ph_account_states *states, enum ph_account_state state,
+                                      struct ph_bytes name);
 /* Reports whether any name has STATE. */
 bool ph_account_state_is_used(struct ph_account_states *states, enum ph_account_state state);
 /* Visits the names with STATE that start with SUBJECT and a tab, or all of them if it is empty. EACH runs under a lock. */
@@ -64,6 +68,14 @@ bool ph_account_state_has_subject(struct ph_account_states *states, enum ph_acco
 int ph_account_state_set(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
                          struct ph_bytes value, struct ph_error *err) PH_MUST_USE;
 
+struct ph_state_change {
+    enum ph_account_state state;
+    struct ph_bytes name;
+    struct ph_bytes value;
+};
+/* Stores all CHANGES or none. Every process applies them in this order. */
+int ph_account_states_set(struct ph_account_states *states, const struct ph_state_change *changes,
+                          size_t count, struct ph_error *err) PH_MUST_USE;
 /* Tells the observers of all running nodes of STATE, without storing it. */
 int ph_account_state_announce(struct ph_account_states *states, enum ph_account_state state,
                               struct ph_bytes text, struct ph_error *err) PH_MUST_USE;
@@ -78,13 +90,5 @@ uint64_t ph_account_states_mark(struct ph_account_states *states);
 bool ph_account_state_is_newer(struct ph_account_states *states, enum ph_account_state state,
                                struct ph_bytes user, uint64_t mark);
 uint64_t ph_account_states_now_us(const struct ph_account_states *states);
-
-/* Returns PH_EBUSY, with the command that completes it, if USER is the old or the new name of a rename in progress. */
-int ph_account_check_not_moving(struct ph_account_states *states, struct ph_bytes user,
-                                struct ph_error *err) PH_MUST_USE;
-
-/* Must precede the insertion of a user. PH_EBUSY as above. Costs no statement unless a rename gave up the name. */
-int ph_account_claim_name(struct ph_accounts *accounts, struct ph_bytes user,
-                          struct ph_error *err) PH_MUST_USE;
 
 #endif

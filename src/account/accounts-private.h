@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "account/accounts.h"
+#include "account/ids.h"
 #include "account/name_cache.h"
 #include "store/account/user.h"
 
@@ -35,14 +36,13 @@ uint64_t ph_account_state_mark_of(struct ph_account_states *states, int state);
 /* set_up.c. Records that the store has a domain. */
 void ph_accounts_confirm_set_up(struct ph_accounts *accounts);
 
-/* Of canonical names: PH_OK or PH_ENOTFOUND, from the cache or the store. */
+/* Of a canonical domain, and of an id that need not be current: PH_OK or PH_ENOTFOUND, from the cache or the store. */
 int ph_accounts_check_domain(struct ph_accounts *accounts, struct ph_bytes domain,
                              struct ph_error *err) PH_MUST_USE;
-int ph_accounts_check_user(struct ph_accounts *accounts, struct ph_bytes user,
-                           struct ph_error *err) PH_MUST_USE;
+int ph_accounts_check_user(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
-/* Checks that the canonical USER can be a login name. */
-int ph_accounts_check_name(struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+/* Checks that the canonical ADDRESS can be a login name. */
+int ph_accounts_check_name(struct ph_bytes address, struct ph_error *err) PH_MUST_USE;
 
 /* Whether the canonical address SOURCE is an alias or a group. */
 int ph_accounts_has_alias(struct ph_accounts *accounts, struct ph_bytes source, bool *out_has_alias,
@@ -57,8 +57,8 @@ bool ph_james_is_catch_all(struct ph_bytes rows);
 /* Adds or removes the mappings that keep James from applying a catch-all to the users of DOMAIN. */
 int ph_james_exempt_users(struct ph_accounts *accounts, struct ph_bytes domain, bool is_exempt,
                           struct ph_error *err) PH_MUST_USE;
-/* Adds that mapping for the canonical USER, if the keyspace is shared and the domain has a catch-all. */
-int ph_james_exempt_new_user(struct ph_accounts *accounts, struct ph_bytes user,
+/* Adds that mapping for USER, if the keyspace is shared and the domain has a catch-all. */
+int ph_james_exempt_new_user(struct ph_accounts *accounts, struct ph_id user,
                              struct ph_error *err) PH_MUST_USE;
 
 /* "*" stands for all other addresses of a domain in the table of mappings, and so for none by itself. */

@@ -13,10 +13,11 @@
 #include "account/account_state.h"
 #include "account/address.h"
 #include "account/last_login.h"
+#include "account/mapping/holders.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "store/account/dkim_key.h"
 #include "store/account/domain.h"
-#include "store/account/mapping.h"
 
 enum { CACHE_ENTRIES = 8192, CACHE_SECONDS = 30 };
 
@@ -95,6 +96,21 @@ void ph_accounts_free(struct ph_accounts **accounts)
     }
 }
 
+void ph_accounts_clear_cache(struct ph_accounts *accounts)
+{
+    ph_name_cache_clear(accounts->names);
+}
+
+void ph_accounts_lock_renames(struct ph_accounts *accounts)
+{
+    pthread_mutex_lock(&accounts->rename_lock);
+}
+
+void ph_accounts_unlock_renames(struct ph_accounts *accounts)
+{
+    pthread_mutex_unlock(&accounts->rename_lock);
+}
+
 bool ph_accounts_is_reserved(struct ph_bytes address)
 {
     return ph_bytes_starts(address, PH_BYTES("*@"));
@@ -151,30 +167,50 @@ int ph_domain_add(struct ph_accounts *accounts, struct ph_bytes domain, struct p
     return result;
 }
 
+static int count_row(struct ph_id user, void *ctx)
+{
+    (void)user;
+    ++*(size_t *)ctx;
+    return PH_OK;
+}
+
+static int refuse_user(struct ph_id user, void *ctx)
+{
+    (void)user;
+    (void)ctx;
+    return PH_EBUSY;
+}
+
+/* The rows are counted first, so a user who is added later is either listed or fails the plan. */
+static int remove_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_arena *arena,
+                         struct ph_error *err)
+{
+    struct ph_plan plan;
+    size_t rows = 0;
+    ph_plan_init(&plan, arena);
+    PH_TRY(ph_store_domain_check(accounts->db, domain, err));
+    if (ph_db_traits(accounts->db)->is_local) {
+        PH_TRY(ph_store_user_each(accounts->db, domain, PH_BYTES(""), count_row, &rows, err));
+    }
+    PH_TRY(ph_user_list(accounts, domain, refuse_user, NULL, err));
+    PH_TRY(ph_mappings_remove_domain(accounts, domain, err));
+    ph_store_dkim_key_remove_domain(&plan, domain);
+    ph_store_domain_remove(&plan, domain, rows);
+    ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_DOMAIN_CHANGED, domain);
+    return ph_db_apply(accounts->db, &plan, err);
+}
+
 int ph_domain_remove(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
 {
-    struct ph_arena arena;
-    struct ph_plan plan;
-    ph_arena_init(&arena, 0);
-    int result = ph_domain_canonical(domain, &arena, &domain, err);
-    if (result == PH_OK) {
-        result = ph_store_domain_check(accounts->db, domain, err);
-    }
-    if (result == PH_OK) {
-        ph_plan_init(&plan, &arena);
-        result = ph_store_mapping_remove_domain(accounts->db, &plan, domain, err);
-        ph_store_dkim_key_remove_domain(&plan, domain);
-        result = result == PH_OK ? ph_store_domain_remove(accounts->db, &plan, domain, err) : result;
-        ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_DOMAIN_CHANGED, domain);
-        result = result == PH_OK ? ph_db_apply(accounts->db, &plan, err) : result;
-        ph_name_cache_clear(accounts->names);
-    }
-    if (result == PH_EBUSY) {
-        ph_fail(err, result, "domain %.*s still has users: remove them first", (int)domain.len,
-                (const char *)domain.ptr);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(ph_domain_canonical(domain, &arena, &domain, err));
+    ph_accounts_lock_renames(accounts);
+    const int result = remove_domain(accounts, domain, &arena, err);
+    ph_name_cache_clear(accounts->names);
+    ph_accounts_unlock_renames(accounts);
+    return result == PH_EBUSY ? ph_fail(err, result, "domain %.*s still has users: remove them first",
+                                        (int)domain.len, (const char *)domain.ptr)
+                              : result;
 }
 
 int ph_domain_list(struct ph_accounts *accounts, int (*each)(struct ph_bytes domain, void *ctx), void *ctx,

@@ -11,6 +11,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "base/id.h"
 #include "db/db.h"
 
 struct ph_accounts;
@@ -25,6 +26,7 @@ struct ph_accounts_options {
     const char *default_domain; /* of login names without one; NULL or empty: none */
     bool is_shared_with_james;  /* passwords are set in a form that James verifies, and never renewed */
     bool can_send;              /* mappings may have outside targets */
+    char subaddress_separator;  /* NUL: none */
 };
 
 int ph_accounts_new(const struct ph_accounts_options *options, struct ph_accounts **out_accounts,
@@ -50,48 +52,53 @@ int ph_domain_check(struct ph_accounts *accounts, struct ph_bytes domain, struct
 int ph_domain_list(struct ph_accounts *accounts, int (*each)(struct ph_bytes domain, void *ctx), void *ctx,
                    struct ph_error *err) PH_MUST_USE;
 
-/* Adds a user with the password hashes of ROW, whose name is canonical. */
+/* Adds a user with the password hashes of ROW, whose id is the one that its address stands for (account/ids.h). */
 struct ph_user_row;
 int ph_user_add_row(struct ph_accounts *accounts, const struct ph_user_row *row,
                     struct ph_error *err) PH_MUST_USE;
-/* Runs the checks of ph_user_add_row for a canonical USER, and changes nothing. */
-int ph_user_check_new(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+/* Runs the checks of ph_user_add_row for a canonical ADDRESS, and changes nothing. */
+int ph_user_check_new(struct ph_accounts *accounts, struct ph_bytes address,
+                      struct ph_error *err) PH_MUST_USE;
 /* Adds a checked user to PLAN. Call ph_user_added after the plan has run. */
 int ph_user_plan_add(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_plan *plan,
                      struct ph_error *err) PH_MUST_USE;
-void ph_user_added(struct ph_accounts *accounts, struct ph_bytes user);
+void ph_user_added(struct ph_accounts *accounts, struct ph_id user);
 /* Adds a checked user. */
 int ph_user_insert(struct ph_accounts *accounts, const struct ph_user_row *row,
                    struct ph_error *err) PH_MUST_USE;
-/* Removes the user's row, forwards and directory link. admin/account/account_data.h removes the whole account. */
-int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
-int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+/* Removes the row, forwards and directory link of USER, who need not be current. admin/account/account_data.h removes the whole account. */
+int ph_user_remove(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;
+/* Finds the user who has ADDRESS, in any spelling, also in the directory. *OUT_USER is in ARENA. PH_ENOTFOUND. */
+int ph_user_find(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena,
+                 struct ph_id *out_user, struct ph_error *err) PH_MUST_USE;
+/* Returns PH_ENOTFOUND unless USER is current and exists. Does not contact the directory. */
+int ph_user_check(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;
+/* Lists the current users by their present address. An id lives during its call. */
 int ph_user_list(struct ph_accounts *accounts, struct ph_bytes domain_or_empty,
-                 int (*each)(struct ph_bytes user, void *ctx), void *ctx, struct ph_error *err) PH_MUST_USE;
+                 int (*each)(struct ph_id user, void *ctx), void *ctx, struct ph_error *err) PH_MUST_USE;
 
-/* Attributes. USER is canonical, and need not have a row in the store. */
+/* Attributes. USER need not have a row in the store. */
 enum { PH_DISPLAY_NAME_MAX = 256 };
 /* Reads the display name into ARENA; it is empty if there is none. */
-int ph_user_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_user_display_name(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                          struct ph_bytes *out_name, struct ph_error *err) PH_MUST_USE;
 /* Returns PH_EINVALID unless NAME is UTF-8 without control characters, of at most PH_DISPLAY_NAME_MAX bytes. */
 int ph_display_name_check(struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 /* Checks and stores NAME. An empty one removes the display name. */
-int ph_user_set_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes name,
+int ph_user_set_display_name(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes name,
                              struct ph_error *err) PH_MUST_USE;
 /* Adds the same to PLAN, for a NAME that is checked. */
-void ph_user_plan_display_name(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes name);
+void ph_user_plan_display_name(struct ph_plan *plan, struct ph_id user, struct ph_bytes name);
 /* Suspending also ends the user's sessions on every running server. */
-int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bool is_suspended,
+int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_id user, bool is_suspended,
                           struct ph_error *err) PH_MUST_USE;
 /* The same with the VALUE of the state, which tells who has set it. An empty one resumes. */
-int ph_user_set_suspension(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes value,
+int ph_user_set_suspension(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes value,
                            struct ph_error *err) PH_MUST_USE;
 /* These two answer from memory. */
-bool ph_user_is_suspended(struct ph_accounts *accounts, struct ph_bytes user);
-/* Checks that USER may log in or use a token. PH_EDENIED: suspended. PH_EUNAVAILABLE: being renamed. Every ph_login does this. */
-int ph_user_check_active(struct ph_accounts *accounts, struct ph_bytes user,
-                         struct ph_error *err) PH_MUST_USE;
+bool ph_user_is_suspended(struct ph_accounts *accounts, struct ph_id user);
+/* Checks that USER may log in or use a token. PH_EDENIED: suspended. PH_EUNAVAILABLE: unclaimed. Every ph_login does this. */
+int ph_user_check_active(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
 /* ALIAS: mail for the address goes to the target instead. GROUP: to all targets. FORWARD: the user's own copy goes to the targets instead (to
  * keep a copy, the user is a target too). A catch-all is an ALIAS of "@domain", asked only where nothing else matches; where its target is "@domain" too, the same name there gets
@@ -104,21 +111,39 @@ struct ph_mapping {
     struct ph_bytes source;
     struct ph_bytes target;
     enum ph_mapping_type type;
+    /* Reading fills in both ids. On writing, one that is set takes the place of its address. */
+    struct ph_id source_id;
+    struct ph_id target_id;
 };
 enum { PH_MAPPING_TARGETS_MAX = 10000 }; /* of one source */
 /* An outside target needs can_send, and cannot be a whole domain: PH_EDENIED otherwise. A mapping onto itself alone is PH_EINVALID.
- * Returns PH_ELIMIT if the source already has PH_MAPPING_TARGETS_MAX other targets. */
+ * Returns PH_ELIMIT if the source already has PH_MAPPING_TARGETS_MAX other targets. It does not check that a local target exists
+ * (admin/operations/accounts/missing_target.h). */
 int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                    struct ph_error *err) PH_MUST_USE;
+/* Stores MAPPING without any check, unless it is there. It is for restores and renames. */
+int ph_mapping_store(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                     struct ph_error *err) PH_MUST_USE;
 /* Runs the checks of ph_mapping_add, and changes nothing. */
 int ph_mapping_check(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                      struct ph_error *err) PH_MUST_USE;
+/* An alias or a group ends with its last target, and so do its rules, its rights and the mappings that lead to it. */
 int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                       struct ph_error *err) PH_MUST_USE;
 /* Of one source address, or of all with an empty SOURCE. */
 int ph_mapping_list(struct ph_accounts *accounts, struct ph_bytes source_or_empty,
                     int (*each)(const struct ph_mapping *mapping, void *ctx), void *ctx,
                     struct ph_error *err) PH_MUST_USE;
+
+/* Runs the checks for giving USER the canonical address TO, except those of the mappings that TO has. Reads only the store. */
+int ph_user_check_rename(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes to,
+                         struct ph_error *err) PH_MUST_USE;
+/* Serializes the renames and the removals of domains in this process. */
+void ph_accounts_lock_renames(struct ph_accounts *accounts);
+void ph_accounts_unlock_renames(struct ph_accounts *accounts);
+
+/* Drops all cached users and mappings. */
+void ph_accounts_clear_cache(struct ph_accounts *accounts);
 
 enum { PH_ACCOUNTS_PREFETCH_MAX = 128 };
 /* Loads the user and the mappings of up to PH_ACCOUNTS_PREFETCH_MAX canonical addresses into the cache, in one round

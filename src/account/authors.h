@@ -15,7 +15,7 @@
 enum ph_rule_author { PH_AUTHOR_SITE, PH_AUTHOR_CUSTOMER, PH_AUTHOR_USER, PH_AUTHOR_COUNT };
 
 struct ph_authored {
-    struct ph_bytes owner; /* "u:" and an account's key, an address, or "@domain" */
+    struct ph_bytes owner; /* "u:" and an id, or "@domain" */
     const char *kind;
     struct ph_bytes key;   /* among the owner's rules of that kind; may be empty */
     struct ph_bytes value; /* empty: the rule does not exist */

@@ -2,7 +2,10 @@
 /*
  * A change is a row of the table annotation, in the partition of its day:
  *
- *     "#MICROSECONDS +s/NAME" -> "DATACENTER HASH"     "-" for a state that was cleared
+ *     "#MICROSECONDS +s/NAME" -> "DATACENTER HASH FIRST"     "-" for a state that was cleared
+ *
+ * If one plan changes several states, each change but the first has the time of the first one as FIRST, and is in its partition. A
+ * reader applies it only once it has found the new values of the earlier ones.
  *
  * The time is Cassandra's, so the clocks of the servers do not matter.
  */
@@ -52,6 +55,7 @@ struct pending {
     char *key;
     struct ph_account_change change; /* borrows from the key */
     uint64_t time_us;
+    uint64_t first_us; /* of the first change in its plan */
     uint64_t serial;
     bool was_applied;
     bool is_visible;   /* the last read found the change's value */
@@ -189,21 +193,28 @@ static void put(struct ph_plan *plan, enum ph_plan_stage stage, struct ph_uuid i
                 ph_text(row.value), ph_i64(seconds));
 }
 
+/* *FIRST_US is the time of the plan's first change of a state, or 0. */
 static struct ph_bytes put_change(struct ph_change_feed *feed, const struct ph_account_change *change,
-                                  struct ph_plan *plan)
+                                  uint64_t *first_us, struct ph_plan *plan)
 {
     uint64_t time_us = now_us(feed);
     pthread_mutex_lock(&feed->lock);
     const bool is_repeat = time_us <= feed->last_key_us && feed->last_key_us - time_us < SECONDS(1);
     time_us = feed->last_key_us = is_repeat ? feed->last_key_us + 1 : time_us;
     pthread_mutex_unlock(&feed->lock);
+    const bool is_announced = is_announcement(change->state);
+    const bool follows = !is_announced && *first_us != 0;
+    const char *first = follows ? ph_arena_printf(plan->arena, " %llu", (unsigned long long)*first_us) : "";
     const struct ph_annotation row = {
         ph_bytes_str(ph_arena_printf(plan->arena, "#%0*llu %c%s", TIME_DIGITS, (unsigned long long)time_us,
                                      change->is_set ? '+' : '-', ph_arena_strdup(plan->arena, change->text))),
-        ph_bytes_str(ph_arena_printf(plan->arena, "%lu %llu", (unsigned long)local_datacenter(feed),
-                                     (unsigned long long)change->value_hash))};
-    put(plan, is_announcement(change->state) ? PH_STAGE_END : PH_STAGE_CONTENT,
-        day_id(time_us / SECONDS(DAY_SECONDS)), row, KEPT_SECONDS);
+        ph_bytes_str(ph_arena_printf(plan->arena, "%lu %llu%s", (unsigned long)local_datacenter(feed),
+                                     (unsigned long long)change->value_hash, first))};
+    put(plan, is_announced ? PH_STAGE_END : PH_STAGE_CONTENT,
+        day_id((follows ? *first_us : time_us) / SECONDS(DAY_SECONDS)), row, KEPT_SECONDS);
+    if (!is_announced && !follows) {
+        *first_us = time_us;
+    }
     return row.key;
 }
 
@@ -211,6 +222,7 @@ struct stopwatch {
     struct ph_plan_hook hook;
     struct ph_change_feed *feed;
     uint64_t begun_us; /* monotonic */
+    uint64_t first_us; /* for put_change */
 };
 
 static void free_plan(struct ph_plan *plan, int result, void *ctx)
@@ -234,7 +246,7 @@ static void report_if_slow(struct ph_plan *plan, struct ph_plan_hook *hook, int 
     const char *text = ph_arena_printf(arena, "%c/" SLOW_WRITE, (char)PH_ACCOUNT_WRITE);
     const struct ph_account_change change = {PH_ACCOUNT_WRITE, PH_BYTES(SLOW_WRITE), ph_bytes_str(text),
                                              true};
-    (void)put_change(watch->feed, &change, plan);
+    (void)put_change(watch->feed, &change, &(uint64_t){0}, plan);
     ph_db_submit(watch->feed->db, plan, free_plan, arena);
 }
 
@@ -242,14 +254,15 @@ struct ph_bytes ph_change_feed_add(struct ph_change_feed *feed, const struct ph_
                                    struct ph_plan *plan)
 {
     (void)measure(feed, &(struct ph_error){0}); /* the last measurement will do */
-    if (ph_plan_note_get(plan, feed, PH_BYTES("")) == NULL) {
-        struct stopwatch *watch = ph_arena_alloc(plan->arena, sizeof *watch);
+    struct stopwatch *watch = ph_plan_note_get(plan, feed, PH_BYTES(""));
+    if (watch == NULL) {
+        watch = ph_arena_alloc(plan->arena, sizeof *watch);
         *watch = (struct stopwatch){{.done = report_if_slow}, feed, ph_mono_us(feed->clock)};
         ph_plan_hook_add(plan, &watch->hook);
         ph_plan_note_set(plan, feed, PH_BYTES(""), watch);
     }
     ph_plan_expire(plan, ph_real_us(feed->clock) + SECONDS(WRITE_SECONDS));
-    return put_change(feed, change, plan);
+    return put_change(feed, change, &watch->first_us, plan);
 }
 
 /* ---- What has been seen ---- */
@@ -373,8 +386,11 @@ static void take(struct ph_change_feed *feed, const struct ph_annotation *row)
     }
     struct ph_bytes rest = row->value;
     uint64_t datacenter = 0;
-    const bool has_origin =
-        ph_bytes_to_u64(ph_bytes_next_word(&rest), &datacenter) && ph_bytes_to_u64(rest, &change->value_hash);
+    const bool has_origin = ph_bytes_to_u64(ph_bytes_next_word(&rest), &datacenter) &&
+                            ph_bytes_to_u64(ph_bytes_next_word(&rest), &change->value_hash);
+    if (!ph_bytes_to_u64(rest, &pending.first_us)) {
+        pending.first_us = pending.time_us;
+    }
     pending.is_remote = ph_db_may_lag(feed->db) && (!has_origin || datacenter != local_datacenter(feed));
     const uint64_t visible_us =
         pending.time_us + (is_announcement(change->state) ? 0 : SECONDS(WRITE_SECONDS));
@@ -416,6 +432,17 @@ static int advance(struct ph_change_feed *feed, struct pending *pending, struct 
     return is_done ? 1 : PH_OK;
 }
 
+/* Reports whether an earlier change of the same plan is among the first COUNT pending ones, and its value has not been found. */
+static bool must_wait(const struct ph_change_feed *feed, const struct pending *pending, size_t count)
+{
+    for (size_t i = 0; pending->first_us != pending->time_us && i < count; i++) {
+        if (feed->pending.items[i].first_us == pending->first_us && !feed->pending.items[i].is_visible) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The caller holds the reader's lock. */
 static int apply_rows(struct ph_change_feed *feed, const struct ph_state_rows *rows, struct ph_error *err)
 {
@@ -426,7 +453,7 @@ static int apply_rows(struct ph_change_feed *feed, const struct ph_state_rows *r
     size_t kept = 0;
     for (size_t i = 0; i < feed->pending.count; i++) {
         struct pending *pending = &feed->pending.items[i];
-        result = result == PH_OK ? advance(feed, pending, err) : result;
+        result = result == PH_OK && !must_wait(feed, pending, kept) ? advance(feed, pending, err) : result;
         if (result == 1) {
             free(pending->key);
             result = PH_OK;
@@ -476,8 +503,8 @@ static void add_reads(const struct ph_change_feed *feed, const struct ph_account
 {
     const struct ph_bytes name =
         ph_arena_bytes(reads->arena, ph_bytes_first(change->name, ph_bytes_find(change->name, '\n')));
-    const struct ph_uuid states = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
-    const struct ph_uuid vacations = ph_record_rows_id(PH_RECORD_VACATION_INDEX, name);
+    const struct ph_uuid states = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
+    const struct ph_uuid vacations = ph_record_rows_id(PH_RECORD_VACATION_INDEX, ph_id_stored(name));
     struct ph_bytes local = name;
     struct ph_bytes domain = PH_BYTES("");
     struct ph_db_read written[PH_FEED_WRITE_READS_MAX];
@@ -510,11 +537,12 @@ static void add_reads(const struct ph_change_feed *feed, const struct ph_account
         add_read(reads, PH_STMT_ACL_LIST, ph_uuid_value(&mailbox), ph_null());
     }
     if (change->state == PH_ACCOUNT_SCRIPTS_CHANGED) {
-        ph_array_push(&reads->list, ph_records_read(PH_RECORD_SCRIPTS, name, PH_BYTES(""), reads->arena));
+        ph_array_push(&reads->list,
+                      ph_records_read(PH_RECORD_SCRIPTS, ph_id_stored(name), PH_BYTES(""), reads->arena));
     }
     if (change->state == PH_ACCOUNT_SUBJECT_CHANGED) {
-        ph_array_push(&reads->list,
-                      ph_records_read(PH_RECORD_OIDC_SUBJECT, name, PH_BYTES(""), reads->arena));
+        ph_array_push(&reads->list, ph_records_read(PH_RECORD_OIDC_SUBJECT, ph_id_stored(name), PH_BYTES(""),
+                                                    reads->arena));
     }
     if (change->state == PH_ACCOUNT_VACATION_CHANGED) {
         add_read(reads, PH_STMT_ANNOTATION_GET, ph_uuid_value(&vacations),
@@ -582,8 +610,8 @@ static int resume_position(struct ph_change_feed *feed, struct ph_arena *arena, 
     if (feed->stored_us != 0 || !ph_db_may_lag(feed->db)) {
         return PH_OK;
     }
-    PH_TRY(ph_record_get_number(feed->db, PH_RECORD_CHANGES, PH_BYTES(""), position_key(feed, arena),
-                                &stored_us, err));
+    PH_TRY(ph_record_get_number(feed->db, PH_RECORD_CHANGES, PH_NO_ID, position_key(feed, arena), &stored_us,
+                                err));
     feed->stored_us = stored_us != 0 ? stored_us : feed->started_us - SECONDS(2 * STORE_SECONDS);
     feed->position_us = feed->stored_us < feed->position_us ? feed->stored_us : feed->position_us;
     return PH_OK;
@@ -603,7 +631,7 @@ static int move_position(struct ph_change_feed *feed, uint64_t to_us, struct ph_
     if (feed->stored_us != 0 && feed->stored_us + SECONDS(STORE_SECONDS) < to_us) {
         struct ph_plan plan;
         ph_plan_init(&plan, arena);
-        ph_record_put(&plan, PH_RECORD_CHANGES, PH_BYTES(""), position_key(feed, arena),
+        ph_record_put(&plan, PH_RECORD_CHANGES, PH_NO_ID, position_key(feed, arena),
                       ph_bytes_str(ph_arena_printf(arena, "%llu", (unsigned long long)to_us)));
         /* An older position only costs the next process some reads. */
         feed->stored_us =

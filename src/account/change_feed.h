@@ -45,7 +45,8 @@ void ph_change_feed_free(struct ph_change_feed **feed);
 /* Sets the position to now. Call it before the states are loaded. */
 int ph_change_feed_start(struct ph_change_feed *feed, struct ph_error *err) PH_MUST_USE;
 
-/* Adds CHANGE to PLAN: that of a state before the plan's other writes, and an announcement after them. Returns its key. */
+/* Adds CHANGE to PLAN: that of a state before the plan's other writes, and an announcement after them. Returns its key.
+ * Readers apply the changes of states in the order in which they were added to PLAN. */
 struct ph_bytes ph_change_feed_add(struct ph_change_feed *feed, const struct ph_account_change *change,
                                    struct ph_plan *plan);
 /* Notes that this process has applied its own change KEY. */

@@ -6,7 +6,7 @@
 
 #include "account/account_state.h"
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "base/rfc3339.h"
 
 enum { TEXT_MAX = 100, DAY_MS = 24 * 3600 * 1000, TERM_PREFIX_BYTES = sizeof "u:" - 1 };
@@ -67,7 +67,6 @@ struct search {
     struct ph_deputation *first;
 };
 
-/* The item gets the account's key in place of its name. */
 static void take_rule(struct ph_bytes name, struct ph_bytes value, void *ctx)
 {
     struct search *search = ctx;
@@ -76,27 +75,26 @@ static void take_rule(struct ph_bytes name, struct ph_bytes value, void *ctx)
         const size_t tab = ph_bytes_find(name, '\t');
         const struct ph_bytes term =
             search->wants_deputies ? ph_bytes_from(name, tab + 1) : ph_bytes_first(name, tab);
-        item.user = ph_arena_bytes(search->arena, ph_bytes_from(term, TERM_PREFIX_BYTES));
+        item.user = ph_id_stored(ph_arena_bytes(search->arena, ph_bytes_from(term, TERM_PREFIX_BYTES)));
         search->first = ph_arena_copy(search->arena, &item, sizeof item);
     }
 }
 
-static struct ph_deputation *find_others(struct ph_accounts *accounts, struct ph_bytes name,
-                                         bool wants_deputies, struct ph_arena *arena)
+static struct ph_deputation *find_others(struct ph_accounts *accounts, struct ph_id user, bool wants_deputies,
+                                         struct ph_arena *arena)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     if (!ph_account_state_is_used(states, PH_RULE_DEPUTY)) {
         return NULL;
     }
     struct search search = {arena, ph_account_states_now_us(states), wants_deputies};
-    const char *term =
-        ph_arena_printf(arena, "u:%s", ph_arena_strdup(arena, ph_identity_key(states, name, arena)));
+    const char *term = ph_arena_printf(arena, "u:%s", ph_arena_strdup(arena, user.text));
     (wants_deputies ? ph_account_state_each : ph_account_state_each_with_key)(
         states, PH_RULE_DEPUTY, ph_bytes_str(term), take_rule, &search);
     for (struct ph_deputation **link = &search.first; *link != NULL;) {
         struct ph_deputation *item = *link;
-        if (ph_identity_find(states, item->user, arena, &item->user) &&
-            !ph_domains_are_apart(accounts, item->user, name)) {
+        if (ph_id_is_current(states, item->user) &&
+            !ph_domains_are_apart(accounts, ph_id_address(states, item->user), ph_id_address(states, user))) {
             link = &item->next;
         } else {
             *link = item->next;
@@ -105,21 +103,20 @@ static struct ph_deputation *find_others(struct ph_accounts *accounts, struct ph
     return search.first;
 }
 
-struct ph_deputation *ph_deputations_of(struct ph_accounts *accounts, struct ph_bytes deputy,
+struct ph_deputation *ph_deputations_of(struct ph_accounts *accounts, struct ph_id deputy,
                                         struct ph_arena *arena)
 {
     return find_others(accounts, deputy, false, arena);
 }
 
-struct ph_deputation *ph_deputies_of(struct ph_accounts *accounts, struct ph_bytes user,
-                                     struct ph_arena *arena)
+struct ph_deputation *ph_deputies_of(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena)
 {
     return find_others(accounts, user, true, arena);
 }
 
-const struct ph_deputation *ph_deputation_find(const struct ph_deputation *list, struct ph_bytes user)
+const struct ph_deputation *ph_deputation_find(const struct ph_deputation *list, struct ph_id user)
 {
-    while (list != NULL && !ph_bytes_eq(list->user, user)) {
+    while (list != NULL && !ph_id_eq(list->user, user)) {
         list = list->next;
     }
     return list;

@@ -24,18 +24,17 @@ bool ph_deputy_access_parse(struct ph_bytes text, struct ph_deputy_access *out_a
 const char *ph_deputy_access_format(const struct ph_deputy_access *access, struct ph_arena *arena);
 
 struct ph_deputation {
-    struct ph_bytes user; /* the represented user */
+    struct ph_id user; /* the represented user */
     struct ph_deputy_access access;
     struct ph_deputation *next;
 };
 
-/* Lists, in ARENA, whom the canonical DEPUTY represents now. Users of a domain that is isolated from the deputy's are left out. */
-struct ph_deputation *ph_deputations_of(struct ph_accounts *accounts, struct ph_bytes deputy,
+/* Lists, in ARENA, whom DEPUTY represents now. Users of a domain that is isolated from the deputy's are left out. */
+struct ph_deputation *ph_deputations_of(struct ph_accounts *accounts, struct ph_id deputy,
                                         struct ph_arena *arena);
-/* Lists the deputies of the canonical USER in the same way. Each item's `user` is a deputy. */
-struct ph_deputation *ph_deputies_of(struct ph_accounts *accounts, struct ph_bytes user,
-                                     struct ph_arena *arena);
+/* Lists the deputies of USER in the same way. Each item's `user` is a deputy. */
+struct ph_deputation *ph_deputies_of(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena);
 /* Returns the item of LIST for USER, or NULL. */
-const struct ph_deputation *ph_deputation_find(const struct ph_deputation *list, struct ph_bytes user);
+const struct ph_deputation *ph_deputation_find(const struct ph_deputation *list, struct ph_id user);
 
 #endif

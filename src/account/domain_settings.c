@@ -189,7 +189,7 @@ int ph_domains_check_together(struct ph_accounts *accounts, struct ph_bytes name
 
 /* ---- The user limit ---- */
 
-static int take_place(struct ph_bytes user, void *ctx)
+static int take_place(struct ph_id user, void *ctx)
 {
     uint64_t *count = ctx;
     (void)user;
@@ -218,11 +218,11 @@ int ph_domain_refuse_user(struct ph_accounts *accounts, struct ph_bytes domain, 
                    (unsigned long long)ph_domain_setting_get(accounts, domain, PH_DOMAIN_USER_LIMIT));
 }
 
-int ph_domain_check_free_place(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+int ph_domain_check_free_place(struct ph_accounts *accounts, struct ph_bytes address, struct ph_error *err)
 {
     uint64_t count = 0;
-    PH_TRY(ph_domain_count_free_places(accounts, ph_domain_of(user), &count, err));
-    return count == 0 ? ph_domain_refuse_user(accounts, ph_domain_of(user), err) : PH_OK;
+    PH_TRY(ph_domain_count_free_places(accounts, ph_domain_of(address), &count, err));
+    return count == 0 ? ph_domain_refuse_user(accounts, ph_domain_of(address), err) : PH_OK;
 }
 
 /* ---- Suspension ---- */
@@ -235,9 +235,10 @@ bool ph_domain_is_suspended(struct ph_accounts *accounts, struct ph_bytes domain
                                 NULL);
 }
 
-bool ph_user_is_blocked(struct ph_accounts *accounts, struct ph_bytes user)
+bool ph_user_is_blocked(struct ph_accounts *accounts, struct ph_id user)
 {
-    return ph_user_is_suspended(accounts, user) || ph_domain_is_suspended(accounts, ph_domain_of(user));
+    return ph_user_is_suspended(accounts, user) ||
+           ph_domain_is_suspended(accounts, ph_domain_of(ph_user_name(accounts, user)));
 }
 
 struct ending {
@@ -256,7 +257,7 @@ static int flush(struct ending *ending)
     return result;
 }
 
-static int end_sessions_of(struct ph_bytes user, void *ctx)
+static int end_sessions_of(struct ph_id user, void *ctx)
 {
     struct ending *ending = ctx;
     ph_records_remove(&ending->plan, PH_RECORD_WEB_SESSIONS, user);

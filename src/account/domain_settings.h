@@ -67,8 +67,8 @@ int ph_domain_count_free_places(struct ph_accounts *accounts, struct ph_bytes do
                                 struct ph_error *err) PH_MUST_USE;
 /* Returns the PH_EDENIED of a domain that has no free place. */
 int ph_domain_refuse_user(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err);
-/* Both together, for the domain of the new USER. */
-int ph_domain_check_free_place(struct ph_accounts *accounts, struct ph_bytes user,
+/* Both together, for the domain of a new user's ADDRESS. */
+int ph_domain_check_free_place(struct ph_accounts *accounts, struct ph_bytes address,
                                struct ph_error *err) PH_MUST_USE;
 
 bool ph_domain_is_suspended(struct ph_accounts *accounts, struct ph_bytes domain);
@@ -76,6 +76,6 @@ bool ph_domain_is_suspended(struct ph_accounts *accounts, struct ph_bytes domain
 int ph_domain_set_suspended(struct ph_accounts *accounts, struct ph_bytes domain, bool is_suspended,
                             struct ph_error *err) PH_MUST_USE;
 /* Reports whether USER is suspended, individually or with their domain. */
-bool ph_user_is_blocked(struct ph_accounts *accounts, struct ph_bytes user);
+bool ph_user_is_blocked(struct ph_accounts *accounts, struct ph_id user);
 
 #endif

@@ -2,7 +2,7 @@
 #include "account/domain_tenure.h"
 
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "base/local.h"
 
 static struct ph_bytes state_name(struct ph_bytes domain, struct ph_arena *arena)
@@ -12,14 +12,14 @@ static struct ph_bytes state_name(struct ph_bytes domain, struct ph_arena *arena
 
 static uint64_t start_of(struct ph_account_states *states, struct ph_bytes domain)
 {
-    if (!ph_account_state_is_used(states, PH_ACCOUNT_REMOVED)) {
+    if (!ph_account_state_is_used(states, PH_DOMAIN_TENURE)) {
         return 0;
     }
     PH_LOCAL_ARENA(arena);
     struct ph_bytes value = {0};
     uint64_t start_us = 0;
     const bool is_known =
-        ph_account_state_get(states, PH_ACCOUNT_REMOVED, state_name(domain, &arena), &arena, &value) &&
+        ph_account_state_get(states, PH_DOMAIN_TENURE, state_name(domain, &arena), &arena, &value) &&
         ph_bytes_to_u64(value, &start_us);
     return is_known ? start_us : 0;
 }
@@ -38,65 +38,84 @@ struct ph_bytes ph_domain_tenure_key(struct ph_accounts *accounts, struct ph_byt
                                                         ph_arena_strdup(arena, domain)));
 }
 
-/* A user who is added in a later tenure is on record as such (ph_identity_claim), so one without a record was there before. */
+/* The address of a user who is added in a later tenure has a row from that tenure (ph_user_plan_add). */
 bool ph_domain_tenure_excludes(struct ph_accounts *accounts, struct ph_bytes address, bool is_user,
                                uint64_t at_us)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    if (start_of(states, ph_domain_of(address)) <= at_us) {
-        return false;
-    }
-    PH_LOCAL_ARENA(arena);
-    return ph_account_state_get(states, PH_ACCOUNT_HOLDERS, address, NULL, NULL)
-               ? ph_identity_at(states, address, at_us, &arena).is_vacant
-               : !is_user;
+    return start_of(states, ph_domain_of(address)) > at_us &&
+           (!is_user || ph_address_row(states, address).since_us > at_us);
 }
 
+/* Returns the time in ID if ADDRESS got that id when it was given up, and otherwise 0. */
+static uint64_t given_up_us(struct ph_bytes address, struct ph_id id)
+{
+    uint64_t time_us = 0;
+    return ph_bytes_eq(ph_id_first_address(id.text), address) &&
+                   ph_bytes_to_u64(ph_bytes_from(id.text, address.len + 1), &time_us)
+               ? time_us
+               : 0;
+}
+
+/* A rename to NAME replaces the id that it got when it was given up. */
 uint64_t ph_name_held_since_us(struct ph_accounts *accounts, struct ph_bytes name)
 {
     if (ph_bytes_starts(name, PH_BYTES("@"))) {
         return ph_domain_tenure_start_us(accounts, ph_domain_of(name));
     }
-    PH_LOCAL_ARENA(arena);
-    struct ph_former_holders former;
-    ph_identity_former(ph_accounts_states(accounts), name, &arena, &former);
-    return former.until_us;
+    const struct ph_address_row row = ph_address_row(ph_accounts_states(accounts), name);
+    if (ph_id_eq(row.previous, row.id)) {
+        return row.since_us;
+    }
+    const uint64_t own_us = given_up_us(name, row.id);
+    const uint64_t previous_us = given_up_us(name, row.previous);
+    return own_us > previous_us ? own_us : previous_us;
 }
 
-uint64_t ph_address_changed_hands_us(struct ph_accounts *accounts, struct ph_bytes address)
+uint64_t ph_user_changed_hands_us(struct ph_accounts *accounts, struct ph_id user)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    const uint64_t start_us = start_of(states, ph_domain_of(address));
+    const uint64_t start_us = start_of(states, ph_domain_of(ph_id_address(states, user)));
     if (!ph_account_state_is_used(states, PH_ACCOUNT_CHANGED_HANDS)) {
         return start_us;
     }
     PH_LOCAL_ARENA(arena);
     struct ph_bytes value = {0};
     uint64_t own_us = 0;
-    const bool is_known = ph_account_state_get(states, PH_ACCOUNT_CHANGED_HANDS,
-                                               ph_identity_key(states, address, &arena), &arena, &value) &&
+    const bool is_known = ph_account_state_get(states, PH_ACCOUNT_CHANGED_HANDS, user.text, &arena, &value) &&
                           ph_bytes_to_u64(value, &own_us);
     return is_known && own_us > start_us ? own_us : start_us;
 }
 
-int ph_domain_tenure_note_rename(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+uint64_t ph_address_changed_hands_us(struct ph_accounts *accounts, struct ph_bytes address)
+{
+    return ph_user_changed_hands_us(accounts, ph_user_id(accounts, address));
+}
+
+static int set_time(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes name,
+                    uint64_t time_us, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    return ph_account_state_set(
+        states, state, name, ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)time_us)), err);
+}
+
+int ph_domain_tenure_note_rename(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes to,
                                  struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    const uint64_t start_us = start_of(states, ph_domain_of(from));
-    if (start_us <= ph_address_changed_hands_us(accounts, to)) {
-        return PH_OK;
-    }
-    PH_LOCAL_ARENA(arena);
-    return ph_account_state_set(states, PH_ACCOUNT_CHANGED_HANDS, ph_identity_key(states, to, &arena),
-                                ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)start_us)),
-                                err);
+    const uint64_t start_us = start_of(states, ph_domain_of(ph_id_address(states, user)));
+    const bool is_latest =
+        start_us > start_of(states, ph_domain_of(to)) && start_us == ph_user_changed_hands_us(accounts, user);
+    return is_latest ? set_time(states, PH_ACCOUNT_CHANGED_HANDS, user.text, start_us, err) : PH_OK;
 }
 
 int ph_domain_tenure_begin(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
 {
+    struct ph_account_states *states = ph_accounts_states(accounts);
     PH_LOCAL_ARENA(arena);
-    return ph_identity_note_removal(ph_accounts_states(accounts), state_name(domain, &arena), err);
+    return set_time(states, PH_DOMAIN_TENURE, state_name(domain, &arena), ph_account_states_now_us(states),
+                    err);
 }
 
 /* Mail to the domain while it was elsewhere is not the next customer's either. */
@@ -139,7 +158,7 @@ static const struct ph_domain_rename *list_renames(struct ph_account_states *sta
                                                    struct ph_arena *arena)
 {
     struct renames renames = {arena, NULL};
-    ph_account_state_each(states, PH_ACCOUNT_RENAMED, subject, insert_rename, &renames);
+    ph_account_state_each(states, PH_DOMAIN_RENAMED, subject, insert_rename, &renames);
     return renames.first;
 }
 
@@ -182,6 +201,6 @@ int ph_domain_note_rename(struct ph_account_states *states, const struct ph_doma
     const char *name =
         ph_arena_printf(&arena, "@%s\t%llu %llu", ph_arena_strdup(&arena, rename->from),
                         (unsigned long long)rename->at_us, (unsigned long long)rename->tenure_start_us);
-    return ph_account_state_set(states, PH_ACCOUNT_RENAMED, ph_bytes_str(name),
-                                state_name(rename->to, &arena), err);
+    return ph_account_state_set(states, PH_DOMAIN_RENAMED, ph_bytes_str(name), state_name(rename->to, &arena),
+                                err);
 }

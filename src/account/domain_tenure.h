@@ -2,9 +2,9 @@
 /*
  * A domain's tenure is the time since it last changed hands: since it was removed, added again, or given to another customer. A caller
  * with limited domains sees no record from before it, and an address from before it means only an account that existed then.
- * The start is the permanent state PH_ACCOUNT_REMOVED of "@domain".
+ * The start is the permanent state PH_DOMAIN_TENURE of "@domain".
  *
- * Each finished `domain rename` is the permanent state PH_ACCOUNT_RENAMED of "@old\tTIME TENURE_START", with the value "@new".
+ * Each finished `domain rename` is the permanent state PH_DOMAIN_RENAMED of "@old\tTIME TENURE_START", with the value "@new".
  *
  * Domains are canonical. Threads: any. Only the functions that take ERR block.
  */
@@ -19,17 +19,19 @@ uint64_t ph_domain_tenure_start_us(struct ph_accounts *accounts, struct ph_bytes
 struct ph_bytes ph_domain_tenure_key(struct ph_accounts *accounts, struct ph_bytes domain,
                                      struct ph_arena *arena);
 
-/* Reports whether the domain of the canonical ADDRESS has changed hands since AT_US, and no account had ADDRESS at that time. Such an
+/* Reports whether the domain of the canonical ADDRESS has changed hands since AT_US, and its present user did not have ADDRESS then. Such an
  * address may belong to another customer now. An ADDRESS that is no user must not be given as IS_USER. */
 bool ph_domain_tenure_excludes(struct ph_accounts *accounts, struct ph_bytes address, bool is_user,
                                uint64_t at_us);
-/* Returns the Unix time since which NAME, a user or "@domain", has had its present holder, or 0. */
+/* Returns the Unix time since which NAME, an address or "@domain", has been free of its earlier holders, or 0 if it had none. */
 uint64_t ph_name_held_since_us(struct ph_accounts *accounts, struct ph_bytes name);
 
 /* Returns the Unix time at which the canonical ADDRESS last changed hands, or 0: with its domain, or as an account in an earlier one. */
 uint64_t ph_address_changed_hands_us(struct ph_accounts *accounts, struct ph_bytes address);
-/* Lets the account that was renamed from FROM to TO keep that time. */
-int ph_domain_tenure_note_rename(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+/* The same for the present or last address of USER. */
+uint64_t ph_user_changed_hands_us(struct ph_accounts *accounts, struct ph_id user);
+/* Lets USER keep that time. Call it before USER is renamed to the address TO. */
+int ph_domain_tenure_note_rename(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes to,
                                  struct ph_error *err) PH_MUST_USE;
 
 /* Starts a new tenure. */

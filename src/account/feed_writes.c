@@ -152,7 +152,7 @@ size_t ph_feed_write_reads(bool has_index, struct ph_bytes description, struct p
         const size_t colon = ph_bytes_find(mapping, ':');
         const struct ph_bytes target = ph_bytes_from(mapping, colon == mapping.len ? 0 : colon + 1);
         out_reads[0] = (struct ph_db_read){PH_STMT_MAPPING_SOURCES, 1, params};
-        out_reads[1] = read_index(PH_INDEX_TARGETS, ph_domain_of(target), target, arena);
+        out_reads[1] = read_index(PH_INDEX_TARGETS, ph_domain_of(ph_id_first_address(target)), target, arena);
         return has_index ? 2 : 1;
     }
     case PH_STMT_ACL_PUT: out_reads[0] = (struct ph_db_read){PH_STMT_ACL_MAILBOXES, 1, &params[1]}; return 1;

@@ -166,7 +166,7 @@ static void other_writes_have_no_description(void **state)
 static void records_that_grant_access_are_fetched(void **state)
 {
     (void)state;
-    const struct ph_bytes ann = PH_BYTES("ann@example.org");
+    const struct ph_id ann = ph_id_stored(PH_BYTES("ann@example.org"));
     struct ph_plan plan;
     ph_plan_init(&plan, &store.arena);
     ph_records_remove(&plan, PH_RECORD_WEB_SESSIONS, ann);

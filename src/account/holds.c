@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "account/accounts-private.h"
-#include "account/identity.h"
+#include "account/domain_settings.h"
 #include "account/record_rows.h"
 #include "account/records.h"
 #include "base/array.h"
@@ -27,58 +27,44 @@ static struct ph_bytes prefixed(const char *prefix, struct ph_bytes text, struct
     return ph_bytes_str(ph_arena_printf(arena, "%s%s", prefix, ph_arena_strdup(arena, text)));
 }
 
-static struct ph_bytes domain_of(struct ph_bytes name)
+struct ph_bytes ph_hold_subject(struct ph_id user, struct ph_arena *arena)
 {
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    return ph_address_split(name, &local, &domain) ? domain : name;
+    return prefixed(ACCOUNT_PREFIX, user.text, arena);
 }
 
-struct ph_bytes ph_hold_subject(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
+struct ph_bytes ph_hold_domain_subject(struct ph_bytes domain, struct ph_arena *arena)
 {
-    return domain_of(name).len == name.len
-               ? prefixed("@", name, arena)
-               : prefixed(ACCOUNT_PREFIX, ph_identity_key(accounts->states, name, arena), arena);
+    return prefixed("@", domain, arena);
 }
 
-struct ph_bytes ph_hold_name(struct ph_account_states *states, struct ph_bytes subject,
-                             struct ph_arena *arena)
+struct ph_id ph_hold_user(struct ph_bytes subject)
 {
-    struct ph_bytes name = ph_bytes_from(subject, 1);
-    if (ph_bytes_starts(subject, PH_BYTES(ACCOUNT_PREFIX))) {
-        (void)ph_identity_find(states, ph_bytes_from(subject, sizeof ACCOUNT_PREFIX - 1), arena, &name);
-    }
-    return name;
+    return ph_bytes_starts(subject, PH_BYTES(ACCOUNT_PREFIX))
+               ? ph_id_stored(ph_bytes_from(subject, sizeof ACCOUNT_PREFIX - 1))
+               : PH_NO_ID;
+}
+
+struct ph_bytes ph_hold_name(struct ph_account_states *states, struct ph_bytes subject)
+{
+    const struct ph_id user = ph_hold_user(subject);
+    return ph_id_is_set(user) ? ph_id_address(states, user) : ph_bytes_from(subject, 1);
 }
 
 struct subjects {
-    struct ph_bytes list[4];
+    struct ph_bytes list[2];
     unsigned count;
 };
 
-static void add_subject(struct subjects *subjects, struct ph_bytes subject)
+static struct subjects subjects_of(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena)
 {
-    for (unsigned i = 0; i < subjects->count; i++) {
-        if (ph_bytes_eq(subjects->list[i], subject)) {
-            return;
-        }
-    }
-    subjects->list[subjects->count++] = subject;
+    return (struct subjects){{ph_hold_subject(user, arena),
+                              ph_hold_domain_subject(ph_domain_of(ph_user_name(accounts, user)), arena)},
+                             2};
 }
 
-/* During a rename the mail is under both names, so the holds of both apply. */
-static struct subjects subjects_of(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
+static struct subjects subjects_of_domain(struct ph_bytes domain, struct ph_arena *arena)
 {
-    struct subjects subjects = {0};
-    struct ph_bytes names[] = {name, name};
-    if (!ph_account_state_get(accounts->states, PH_ACCOUNT_MOVING_TO, name, arena, &names[1])) {
-        (void)ph_account_state_get(accounts->states, PH_ACCOUNT_MOVING_FROM, name, arena, &names[1]);
-    }
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        add_subject(&subjects, ph_hold_subject(accounts, names[i], arena));
-        add_subject(&subjects, prefixed("@", domain_of(names[i]), arena));
-    }
-    return subjects;
+    return (struct subjects){{ph_hold_domain_subject(domain, arena)}, 1};
 }
 
 /* ---- The cache ---- */
@@ -122,11 +108,10 @@ static int compare_holds(const void *a, const void *b)
     return order != 0 ? order : ph_bytes_compare(one->subject, other->subject);
 }
 
-struct ph_legal_hold *ph_holds_of(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
+static struct ph_legal_hold *list_holds(struct ph_accounts *accounts, struct subjects subjects,
+                                        struct ph_arena *arena)
 {
     struct listing listing = {.arena = arena};
-    const struct subjects subjects =
-        name.len == 0 ? (struct subjects){{name}, 1} : subjects_of(accounts, name, arena);
     for (unsigned i = 0; i < subjects.count; i++) {
         ph_account_state_each(accounts->states, PH_RULE_HOLD, subjects.list[i], list_hold, &listing);
     }
@@ -141,6 +126,20 @@ struct ph_legal_hold *ph_holds_of(struct ph_accounts *accounts, struct ph_bytes 
         holds[i - 1].next = &holds[i];
     }
     return holds;
+}
+
+struct ph_legal_hold *ph_holds_of(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena)
+{
+    return list_holds(accounts,
+                      ph_id_is_set(user) ? subjects_of(accounts, user, arena)
+                                         : (struct subjects){{PH_BYTES("")}, 1},
+                      arena);
+}
+
+struct ph_legal_hold *ph_holds_of_domain(struct ph_accounts *accounts, struct ph_bytes domain,
+                                         struct ph_arena *arena)
+{
+    return list_holds(accounts, subjects_of_domain(domain, arena), arena);
 }
 
 /* ---- Is a user held ---- */
@@ -159,11 +158,10 @@ bool ph_holds_may_exist(struct ph_accounts *accounts)
            ph_account_state_is_used(accounts->states, PH_RULE_HOLD);
 }
 
-static int find_stored(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
+static int find_stored(struct ph_accounts *accounts, struct subjects subjects, enum ph_db_reach reach,
                        struct ph_arena *arena, bool *out_is_held, struct ph_error *err)
 {
-    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
-    const struct subjects subjects = subjects_of(accounts, name, arena);
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
     const char *all = ph_arena_printf(arena, "%c/", PH_RULE_HOLD);
     bool has_any = false;
     PH_TRY(ph_db_find_annotation(accounts->db, &id, ph_bytes_str(all), reach, &has_any, err));
@@ -174,28 +172,37 @@ static int find_stored(struct ph_accounts *accounts, struct ph_bytes name, enum 
     return PH_OK;
 }
 
-int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
-                   bool *out_is_held, struct ph_error *err)
+static int find(struct ph_accounts *accounts, struct subjects subjects, enum ph_db_reach reach,
+                struct ph_arena *arena, bool *out_is_held, struct ph_error *err)
 {
-    PH_LOCAL_ARENA(arena);
     *out_is_held = false;
     if (needs_store(accounts, reach)) {
-        PH_TRY(find_stored(accounts, name, reach, &arena, out_is_held, err));
-    } else if (ph_account_state_is_used(accounts->states, PH_RULE_HOLD)) {
-        const struct subjects subjects = subjects_of(accounts, name, &arena);
-        for (unsigned i = 0; i < subjects.count && !*out_is_held; i++) {
-            *out_is_held =
-                ph_account_state_has_subject(accounts->states, PH_RULE_HOLD, subjects.list[i], PH_BYTES(""));
-        }
+        return find_stored(accounts, subjects, reach, arena, out_is_held, err);
+    }
+    for (unsigned i = 0; i < subjects.count && !*out_is_held; i++) {
+        *out_is_held =
+            ph_account_state_has_subject(accounts->states, PH_RULE_HOLD, subjects.list[i], PH_BYTES(""));
     }
     return PH_OK;
 }
 
-static int check_free(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
-                      struct ph_error *err)
+int ph_holds_apply(struct ph_accounts *accounts, struct ph_id user, enum ph_db_reach reach, bool *out_is_held,
+                   struct ph_error *err)
 {
+    *out_is_held = false;
+    if (reach == PH_DB_THIS_DATACENTER && !ph_holds_may_exist(accounts)) {
+        return PH_OK;
+    }
+    PH_LOCAL_ARENA(arena);
+    return find(accounts, subjects_of(accounts, user, &arena), reach, &arena, out_is_held, err);
+}
+
+static int check_free(struct ph_accounts *accounts, struct subjects subjects, enum ph_db_reach reach,
+                      struct ph_arena *arena, struct ph_error *err)
+{
+    const struct ph_bytes name = ph_hold_name(accounts->states, subjects.list[0]);
     bool is_held = false;
-    const int result = ph_holds_apply(accounts, name, reach, &is_held, err);
+    const int result = find(accounts, subjects, reach, arena, &is_held, err);
     if (result != PH_OK && err != NULL) {
         const struct ph_error cause = *err;
         return ph_fail(err, result, "cannot read the legal holds from every datacenter: %.160s", cause.text);
@@ -205,14 +212,24 @@ static int check_free(struct ph_accounts *accounts, struct ph_bytes name, enum p
                    : result;
 }
 
-int ph_holds_check_free(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+int ph_holds_check_free(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
-    return check_free(accounts, name, PH_DB_EVERY_DATACENTER_IF_USED, err);
+    PH_LOCAL_ARENA(arena);
+    return check_free(accounts, subjects_of(accounts, user, &arena), PH_DB_EVERY_DATACENTER_IF_USED, &arena,
+                      err);
 }
 
-int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
-    return check_free(accounts, name, PH_DB_EVERY_DATACENTER, err);
+    PH_LOCAL_ARENA(arena);
+    return check_free(accounts, subjects_of(accounts, user, &arena), PH_DB_EVERY_DATACENTER, &arena, err);
+}
+
+int ph_holds_check_domain_free(struct ph_accounts *accounts, struct ph_bytes domain, enum ph_db_reach reach,
+                               struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    return check_free(accounts, subjects_of_domain(domain, &arena), reach, &arena, err);
 }
 
 /* ---- Changes ---- */
@@ -248,8 +265,7 @@ int ph_holds_admit_copied(struct ph_db *db, struct ph_error *err)
 {
     const char prefix[] = {(char)PH_RULE_HOLD, '/', '\0'};
     bool has_hold = false;
-    PH_TRY(
-        ph_records_list(db, PH_RECORD_STATES, PH_BYTES(""), ph_bytes_str(prefix), note_hold, &has_hold, err));
+    PH_TRY(ph_records_list(db, PH_RECORD_STATES, PH_NO_ID, ph_bytes_str(prefix), note_hold, &has_hold, err));
     return has_hold ? ph_db_admit_holds(db, err) : PH_OK;
 }
 
@@ -268,17 +284,17 @@ bool ph_holds_has_domain(struct ph_accounts *accounts, struct ph_bytes domain, s
 }
 
 /* A domain that is being renamed has its holds under both names. */
-int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes to,
                            struct ph_error *err)
 {
-    const struct ph_bytes domain = domain_of(from);
+    const struct ph_bytes domain = ph_domain_of(ph_user_name(accounts, user));
     PH_LOCAL_ARENA(arena);
     struct ph_legal_hold *hold =
-        ph_bytes_eq(domain, domain_of(to)) ? NULL : ph_holds_of(accounts, domain, &arena);
+        ph_bytes_eq(domain, ph_domain_of(to)) ? NULL : ph_holds_of_domain(accounts, domain, &arena);
     for (; hold != NULL; hold = hold->next) {
-        hold->subject = ph_hold_subject(accounts, to, &arena);
+        hold->subject = ph_hold_subject(user, &arena);
         hold->origin = domain;
-        if (!ph_holds_has_domain(accounts, domain_of(to), hold->id)) {
+        if (!ph_holds_has_domain(accounts, ph_domain_of(to), hold->id)) {
             PH_TRY(store(accounts, hold, true, err));
         }
     }

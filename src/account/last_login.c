@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "account/accounts-private.h"
-#include "account/identity.h"
 #include "account/records.h"
 #include "base/local.h"
 #include "base/map.h"
@@ -20,7 +19,7 @@ struct entry {
     struct ph_login_list list;
     uint64_t due_ms; /* when it is written if it has changed, and otherwise forgotten */
     bool has_changed;
-    char key[];
+    char user[]; /* the text of an id */
 };
 
 struct ph_last_logins {
@@ -50,14 +49,19 @@ void ph_last_logins_free(struct ph_last_logins **logins)
     *logins = NULL;
 }
 
-static bool has_key(const void *item, const void *key)
+static struct ph_id user_of(const struct entry *entry)
 {
-    return ph_bytes_eq(ph_bytes_str(((const struct entry *)item)->key), *(const struct ph_bytes *)key);
+    return ph_id_stored(ph_bytes_str(entry->user));
 }
 
-static struct entry *find(const struct ph_last_logins *logins, struct ph_bytes key)
+static bool has_user(const void *item, const void *user)
 {
-    return ph_map_find(&logins->entries, ph_hash_bytes(key), has_key, &key);
+    return ph_id_eq(user_of(item), *(const struct ph_id *)user);
+}
+
+static struct entry *find(const struct ph_last_logins *logins, struct ph_id user)
+{
+    return ph_map_find(&logins->entries, ph_hash_bytes(user.text), has_user, &user);
 }
 
 static uint64_t now_ms_of(const struct ph_accounts *accounts)
@@ -73,22 +77,19 @@ static uint64_t oldest_ms_of(const struct ph_accounts *accounts)
     return now_ms > kept_ms ? now_ms - kept_ms : 0;
 }
 
-void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
+void ph_last_login_note(struct ph_accounts *accounts, struct ph_id user, const char *protocol,
                         const struct ph_address *peer, const char *credential)
 {
     struct ph_last_logins *logins = accounts->last_logins;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const struct ph_bytes key = ph_identity_key(accounts->states, user, &arena);
     const uint64_t now_ms = now_ms_of(accounts);
     const struct ph_login_entry login = {now_ms, now_ms, *peer, ph_bytes_str(protocol),
                                          ph_bytes_of(credential, strcspn(credential, "\n"))};
     pthread_mutex_lock(&logins->lock);
-    struct entry *entry = find(logins, key);
+    struct entry *entry = find(logins, user);
     if (entry == NULL) {
-        entry = ph_zalloc(sizeof *entry + key.len + 1);
-        memcpy(entry->key, key.ptr, key.len);
-        ph_map_add(&logins->entries, &entry->node, ph_hash_bytes(key));
+        entry = ph_zalloc(sizeof *entry + user.text.len + 1);
+        memcpy(entry->user, user.text.ptr, user.text.len);
+        ph_map_add(&logins->entries, &entry->node, ph_hash_bytes(user.text));
     }
     if (!ph_bytes_starts(login.credential, PH_BYTES(PH_CREDENTIAL_SUPPORT))) {
         entry->protocol = protocol;
@@ -99,13 +100,12 @@ void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, cons
         entry->due_ms = 0;
     }
     pthread_mutex_unlock(&logins->lock);
-    ph_arena_fini(&arena);
 }
 
 /* ---- Writing ---- */
 
 struct due {
-    struct ph_bytes key;
+    struct ph_id user;
     struct ph_bytes last;
     struct ph_bytes list;
 };
@@ -127,9 +127,8 @@ static void take_due(struct ph_accounts *accounts, bool is_final, struct ph_aren
                 entry->login_ms == 0
                     ? ""
                     : ph_arena_printf(arena, "%llu %s", (unsigned long long)entry->login_ms, entry->protocol);
-            ph_array_push(out_list,
-                          (struct due){ph_arena_bytes(arena, ph_bytes_str(entry->key)), ph_bytes_str(last),
-                                       ph_login_list_format(&entry->list, arena)});
+            ph_array_push(out_list, (struct due){ph_id_copy(arena, user_of(entry)), ph_bytes_str(last),
+                                                 ph_login_list_format(&entry->list, arena)});
             entry->due_ms = now_ms + WRITE_INTERVAL_MS;
             entry->has_changed = false;
         } else {
@@ -144,7 +143,7 @@ static void put_back(struct ph_last_logins *logins, const struct due *dues, size
 {
     pthread_mutex_lock(&logins->lock);
     for (size_t i = 0; i < count; i++) {
-        struct entry *entry = find(logins, dues[i].key);
+        struct entry *entry = find(logins, dues[i].user);
         if (entry != NULL) {
             entry->has_changed = true;
             entry->due_ms = 0;
@@ -166,26 +165,25 @@ static struct ph_bytes merge(const struct ph_accounts *accounts, struct ph_bytes
 static int write_some(struct ph_accounts *accounts, const char *server, const struct due *dues, size_t count,
                       struct ph_error *err)
 {
-    struct ph_bytes keys[ACCOUNTS_PER_PLAN];
+    struct ph_id users[ACCOUNTS_PER_PLAN];
     struct ph_bytes servers[ACCOUNTS_PER_PLAN];
     struct ph_bytes stored[ACCOUNTS_PER_PLAN];
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
     for (size_t i = 0; i < count; i++) {
-        keys[i] = dues[i].key;
+        users[i] = dues[i].user;
         servers[i] = ph_bytes_str(server);
     }
-    PH_TRY(ph_records_get(accounts->db, PH_RECORD_RECENT_LOGINS, keys, servers, count, &arena, stored, err));
+    PH_TRY(ph_records_get(accounts->db, PH_RECORD_RECENT_LOGINS, users, servers, count, &arena, stored, err));
     for (size_t i = 0; i < count; i++) {
-        struct ph_bytes name;
-        if (ph_identity_find(accounts->states, keys[i], &arena, &name)) {
+        if (ph_user_is_current(accounts, users[i])) {
             const struct ph_record_entry list = {servers[i],
                                                  merge(accounts, stored[i], dues[i].list, &arena)};
             if (dues[i].last.len > 0) {
-                ph_record_put(&plan, PH_RECORD_LAST_LOGIN, keys[i], PH_BYTES(""), dues[i].last);
+                ph_record_put(&plan, PH_RECORD_LAST_LOGIN, users[i], PH_BYTES(""), dues[i].last);
             }
-            ph_record_put_expiring(accounts->db, &plan, PH_RECORD_RECENT_LOGINS, keys[i], &list,
+            ph_record_put_expiring(accounts->db, &plan, PH_RECORD_RECENT_LOGINS, users[i], &list,
                                    PH_RECENT_LOGINS_DAYS * DAY_SECONDS);
         }
     }
@@ -217,14 +215,14 @@ int ph_last_logins_flush(struct ph_accounts *accounts, const struct ph_uuid *ser
 struct visit {
     struct ph_accounts *accounts;
     struct ph_error *err;
-    struct ph_bytes key;
+    struct ph_id user;
     struct ph_login_list *list; /* of a reader */
     struct ph_plan *plan;       /* of a writer */
 };
 
 static int each_row(struct visit *visit, ph_record_visitor *each)
 {
-    return ph_records_list(visit->accounts->db, PH_RECORD_RECENT_LOGINS, visit->key, PH_BYTES(""), each,
+    return ph_records_list(visit->accounts->db, PH_RECORD_RECENT_LOGINS, visit->user, PH_BYTES(""), each,
                            visit, visit->err);
 }
 
@@ -234,7 +232,7 @@ static int expire_row(const struct ph_record_entry *row, void *ctx)
     PH_LOCAL_ARENA(arena);
     const struct ph_bytes kept = merge(visit->accounts, row->value, PH_BYTES(""), &arena);
     if (kept.len != row->value.len) {
-        ph_record_set(visit->plan, PH_RECORD_RECENT_LOGINS, visit->key, row->key, kept);
+        ph_record_set(visit->plan, PH_RECORD_RECENT_LOGINS, visit->user, row->key, kept);
     }
     return PH_OK;
 }
@@ -242,7 +240,7 @@ static int expire_row(const struct ph_record_entry *row, void *ctx)
 static int delete_row(const struct ph_record_entry *row, void *ctx)
 {
     const struct visit *visit = ctx;
-    ph_record_remove(visit->plan, PH_RECORD_RECENT_LOGINS, visit->key, row->key);
+    ph_record_remove(visit->plan, PH_RECORD_RECENT_LOGINS, visit->user, row->key);
     return PH_OK;
 }
 
@@ -259,15 +257,12 @@ static int apply(const struct visit *visit, size_t min)
     return result;
 }
 
-static int expire_user(struct ph_bytes user, void *ctx)
+static int expire_user(struct ph_id user, void *ctx)
 {
     struct visit *visit = ctx;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    visit->key = ph_identity_key(visit->accounts->states, user, &arena);
-    const int result = each_row(visit, expire_row);
-    ph_arena_fini(&arena);
-    return result == PH_OK ? apply(visit, ACCOUNTS_PER_PLAN) : result;
+    visit->user = user;
+    PH_TRY(each_row(visit, expire_row));
+    return apply(visit, ACCOUNTS_PER_PLAN);
 }
 
 int ph_last_logins_expire(struct ph_accounts *accounts, struct ph_error *err)
@@ -284,46 +279,43 @@ int ph_last_logins_expire(struct ph_accounts *accounts, struct ph_error *err)
     return apply(&visit, 1);
 }
 
-static int plan_removal(struct visit *visit, struct ph_bytes key)
+static int plan_removal(struct visit *visit, struct ph_id user)
 {
     struct ph_last_logins *logins = visit->accounts->last_logins;
     pthread_mutex_lock(&logins->lock);
-    struct entry *entry = find(logins, key);
+    struct entry *entry = find(logins, user);
     if (entry != NULL) {
         ph_map_remove(&logins->entries, &entry->node);
         free_entry(entry);
     }
     pthread_mutex_unlock(&logins->lock);
-    visit->key = key;
-    ph_record_remove(visit->plan, PH_RECORD_LAST_LOGIN, key, PH_BYTES(""));
+    visit->user = user;
+    ph_record_remove(visit->plan, PH_RECORD_LAST_LOGIN, user, PH_BYTES(""));
     return each_row(visit, delete_row);
 }
 
-int ph_last_login_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+int ph_last_login_remove(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     struct visit visit = {accounts, err, .plan = &plan};
     ph_plan_init(&plan, &arena);
-    const struct ph_bytes latest = ph_identity_latest(accounts->states, user, &arena);
-    const bool is_removed = ph_identity_was_removed(accounts->states, latest, &arena);
-    PH_TRY(plan_removal(&visit, is_removed ? latest : ph_identity_key(accounts->states, user, &arena)));
+    PH_TRY(plan_removal(&visit, user));
     return apply(&visit, 1);
 }
 
 /* ---- Reading ---- */
 
-int ph_last_login_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_last_login_get(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                       struct ph_last_login *out_login, struct ph_error *err)
 {
-    const struct ph_bytes key = ph_identity_key(accounts->states, user, arena);
     *out_login = (struct ph_last_login){0};
-    const int result = ph_record_get(accounts->db, PH_RECORD_LAST_LOGIN, key, PH_BYTES(""), arena,
+    const int result = ph_record_get(accounts->db, PH_RECORD_LAST_LOGIN, user, PH_BYTES(""), arena,
                                      &out_login->protocol, err);
     (void)ph_bytes_to_u64(ph_bytes_next_word(&out_login->protocol), &out_login->unix_ms);
     out_login->protocol = ph_bytes_trim(out_login->protocol);
     pthread_mutex_lock(&accounts->last_logins->lock);
-    const struct entry *entry = find(accounts->last_logins, key);
+    const struct entry *entry = find(accounts->last_logins, user);
     if (entry != NULL && entry->login_ms > out_login->unix_ms) {
         *out_login = (struct ph_last_login){entry->login_ms, ph_bytes_str(entry->protocol)};
     }
@@ -338,14 +330,14 @@ static int read_row(const struct ph_record_entry *row, void *ctx)
     return PH_OK;
 }
 
-int ph_last_login_list(struct ph_accounts *accounts, struct ph_bytes user, struct ph_login_list *list,
+int ph_last_login_list(struct ph_accounts *accounts, struct ph_id user, struct ph_login_list *list,
                        struct ph_error *err)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    struct visit visit = {accounts, err, ph_identity_key(accounts->states, user, &arena), .list = list};
+    struct visit visit = {accounts, err, user, .list = list};
     pthread_mutex_lock(&accounts->last_logins->lock);
-    const struct entry *entry = find(accounts->last_logins, visit.key);
+    const struct entry *entry = find(accounts->last_logins, visit.user);
     const struct ph_bytes noted = entry == NULL ? PH_BYTES("") : ph_login_list_format(&entry->list, &arena);
     pthread_mutex_unlock(&accounts->last_logins->lock);
     ph_login_list_parse(list, noted, oldest_ms_of(accounts));

@@ -4,7 +4,7 @@
  * background: at the next flush if the address, protocol or credential is new to it, otherwise at most once an hour for each account,
  * and when it stops. Each server has a row of its own for the recent logins, and a reader merges all rows with its memory.
  *
- * USER is canonical. Threads: any. Blocking: the store, except for ph_last_login_note.
+ * Threads: any. Blocking: the store, except for ph_last_login_note.
  */
 #ifndef PH_AUTH_LAST_LOGIN_H
 #define PH_AUTH_LAST_LOGIN_H
@@ -22,7 +22,7 @@ struct ph_last_logins *ph_last_logins_new(void);
 void ph_last_logins_free(struct ph_last_logins **logins);
 
 /* PROTOCOL is static. CREDENTIAL is a name of auth/access.h. Support's login is a recent login, but never the last one. */
-void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
+void ph_last_login_note(struct ph_accounts *accounts, struct ph_id user, const char *protocol,
                         const struct ph_address *peer, const char *credential);
 /* Writes the notes that are due, or with IS_FINAL all. After a failure, the next call tries them again. SERVER identifies this server
  * among those of the store, also after a restart. Call it from one thread. */
@@ -36,13 +36,12 @@ struct ph_last_login {
     uint64_t unix_ms; /* 0: none is known */
     struct ph_bytes protocol;
 };
-int ph_last_login_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_last_login_get(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                       struct ph_last_login *out_login, struct ph_error *err) PH_MUST_USE;
 /* Adds the logins of the last PH_RECENT_LOGINS_DAYS to LIST. */
-int ph_last_login_list(struct ph_accounts *accounts, struct ph_bytes user, struct ph_login_list *list,
+int ph_last_login_list(struct ph_accounts *accounts, struct ph_id user, struct ph_login_list *list,
                        struct ph_error *err) PH_MUST_USE;
-/* Deletes both, of USER or of the removed account that had this name last. */
-int ph_last_login_remove(struct ph_accounts *accounts, struct ph_bytes user,
-                         struct ph_error *err) PH_MUST_USE;
+/* Deletes both. USER need not be current. */
+int ph_last_login_remove(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -163,7 +163,7 @@ static struct ph_bytes position_key(struct ph_db *db, struct ph_arena *arena)
 static int read_position(struct ph_lost_writes *watch, uint64_t now_s, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    PH_TRY(ph_record_get_number(watch->db, PH_RECORD_CHANGES, PH_BYTES(""), position_key(watch->db, &arena),
+    PH_TRY(ph_record_get_number(watch->db, PH_RECORD_CHANGES, PH_NO_ID, position_key(watch->db, &arena),
                                 &watch->stored_s, err));
     watch->position_s = watch->stored_s != 0 ? watch->stored_s : now_s - STORE_SECONDS;
     return PH_OK;
@@ -198,7 +198,7 @@ static int compare(struct ph_lost_writes *watch, uint64_t now_s, struct ph_error
     if (watch->stored_s + STORE_SECONDS < watch->position_s) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
-        ph_record_put(&plan, PH_RECORD_CHANGES, PH_BYTES(""), position_key(watch->db, &arena),
+        ph_record_put(&plan, PH_RECORD_CHANGES, PH_NO_ID, position_key(watch->db, &arena),
                       ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)watch->position_s)));
         PH_TRY(ph_db_apply(watch->db, &plan, err));
         watch->stored_s = watch->position_s;

@@ -2,10 +2,10 @@
 #include "account/old_names.h"
 
 #include "account/account_state.h"
+#include "account/accounts-private.h"
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
-#include "account/identity.h"
 #include "base/local.h"
 
 struct ph_bytes ph_domain_new_name(struct ph_accounts *accounts, struct ph_bytes domain,
@@ -50,28 +50,39 @@ int ph_address_follow_aliases(struct ph_accounts *accounts, struct ph_bytes *add
     return PH_OK;
 }
 
+/* Returns the id that gave up NAME by a rename, or none. */
+static struct ph_id renamed_from(struct ph_accounts *accounts, struct ph_bytes name)
+{
+    const struct ph_address_row row = ph_address_row(accounts->states, name);
+    return !ph_id_eq(row.previous, row.id) && ph_user_is_current(accounts, row.previous) ? row.previous
+                                                                                         : PH_NO_ID;
+}
+
 int ph_user_follow_rename(struct ph_accounts *accounts, struct ph_bytes *name, struct ph_arena *arena,
                           struct ph_error *err)
 {
-    struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_bytes user = {0};
+    const struct ph_id user = renamed_from(accounts, *name);
+    if (!ph_id_is_set(user)) {
+        return PH_OK;
+    }
+    const struct ph_bytes present = ph_user_name(accounts, user);
     struct ph_bytes target = *name;
-    if (!ph_account_state_get(states, PH_ACCOUNT_RENAMED, *name, NULL, NULL) ||
-        !ph_identity_find(states, ph_identity_latest(states, *name, arena), arena, &user) ||
-        !ph_domains_have_same_customer(accounts, ph_domain_of(*name), ph_domain_of(user))) {
+    if (!ph_domains_have_same_customer(accounts, ph_domain_of(*name), ph_domain_of(present))) {
         return PH_OK;
     }
     PH_TRY(ph_address_follow_aliases(accounts, &target, arena, err));
-    *name = ph_bytes_eq(target, user) ? user : *name;
-    return PH_OK;
+    struct ph_error cause = {0};
+    /* A group can be renamed too. */
+    const int result =
+        ph_bytes_eq(target, present) ? ph_accounts_check_user(accounts, user, &cause) : PH_ENOTFOUND;
+    *name = result == PH_OK ? target : *name;
+    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
 int ph_user_follow_login(struct ph_accounts *accounts, struct ph_bytes *name, struct ph_arena *arena,
                          struct ph_error *err)
 {
-    const struct ph_bytes domain = ph_domain_of(*name);
-    const bool may_follow =
-        ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_RENAMED, *name, NULL, NULL) &&
-        !ph_domain_is_suspended(accounts, domain);
-    return may_follow ? ph_user_follow_rename(accounts, name, arena, err) : PH_OK;
+    return ph_domain_is_suspended(accounts, ph_domain_of(*name))
+               ? PH_OK
+               : ph_user_follow_rename(accounts, name, arena, err);
 }

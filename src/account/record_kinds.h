@@ -25,12 +25,12 @@ enum ph_record_id {
 
 enum ph_record_owner {
     PH_OWNER_SITE,
-    PH_OWNER_NAME,     /* a user's or a group's address, or "@domain" */
-    PH_OWNER_KEY,      /* an account's key (account/identity.h) */
+    PH_OWNER_NAME,     /* "@domain", or an address in the table of addresses */
+    PH_OWNER_ID,       /* the id of an account or a group (base/id.h) */
     PH_OWNER_SUBJECT,  /* the term before the tab in a state's name (delivery/policy/rules.h) */
     PH_OWNER_RULE_KEY, /* the term after it */
     PH_OWNER_VALUE,    /* the name in a state's value */
-    PH_OWNER_INDEX,    /* one list for the site, in which each user owns the row with their name */
+    PH_OWNER_INDEX,    /* one list for the site, in which each user owns the row with their id */
     PH_OWNER_OTHER,    /* another account, or something outside */
 };
 
@@ -39,7 +39,7 @@ enum ph_record_copy {
     PH_COPY_NEVER,
     PH_COPY_WITH_OWNER,
     PH_COPY_WITH_MEMBER,       /* a domain's also goes with a single user of it */
-    PH_COPY_WITH_FORMER,       /* also with an account that had the name */
+    PH_COPY_WITH_FORMER,       /* also with an account that had the address */
     PH_COPY_WITH_VALUE_DOMAIN, /* also with the domain of the name in its value */
     PH_COPY_ALWAYS,
 };
@@ -54,19 +54,14 @@ enum ph_record_restore {
     PH_RESTORE_WITH_OTHER_DOMAIN, /* the same, but with the domain of the other party */
 };
 
-/* The occasions on which an account's records are visited. All but the first and the renames remove them. */
+/* The occasions on which an account's records are visited. All but the first remove them. */
 enum ph_account_event {
     PH_ACCOUNT_SHOW = 1 << 0,
     PH_ACCOUNT_REMOVE = 1 << 1, /* while the user exists, so that an interrupted removal can be repeated */
     PH_ACCOUNT_PURGE = 1 << 2,  /* after the user is gone: late arrivals, and what had to last */
-    PH_ACCOUNT_RENAME_FIRST = 1 << 3, /* before the other servers drop their caches */
-    PH_ACCOUNT_RENAME_LAST = 1 << 4,
-    PH_ACCOUNT_REVOKE = 1 << 5,
-    PH_ACCOUNT_LEAVE = 1 << 6,
-    PH_ACCOUNT_LOCKDOWN = 1 << 7,
-    PH_ACCOUNT_REUSE =
-        1
-        << 8, /* with PURGE, before a name gets its next holder: what late writes would give to that account */
+    PH_ACCOUNT_REVOKE = 1 << 3,
+    PH_ACCOUNT_LEAVE = 1 << 4,
+    PH_ACCOUNT_LOCKDOWN = 1 << 5,
 };
 
 /* What every server does when it learns of a change of a state. */
@@ -74,7 +69,7 @@ enum ph_state_effect {
     PH_CLEARS_CACHES = 1 << 0,
     PH_SUSPENDS = 1 << 1,      /* verified passwords are forgotten when the state ends */
     PH_ENDS_SESSIONS = 1 << 2, /* when the state is set */
-    PH_ENDS_SESSIONS_IF_VACANT = 1 << 3,
+    PH_IS_KEPT = 1 << 3,       /* replaced values stay in memory, so that readers can borrow them */
     PH_IS_ANNOUNCED = 1 << 4,       /* it has no row, and only says that other data has changed */
     PH_IS_EVERYWHERE = 1 << 5,      /* a change waits for a quorum of every datacenter */
     PH_STAYS_WITH_DOMAIN = 1 << 12, /* `domain rename` does not copy it (admin/account/domain_move.h) */
@@ -117,8 +112,7 @@ struct ph_record_kind {
     struct ph_record_partition partition;
     const char *tables; /* instead of a partition or a letter: those of both engines, in lower case */
     unsigned events;
-    bool ends_with_name; /* a rename removes it */
-    int part_of;         /* the kind whose steps also move or remove this one, or 0 */
+    int part_of;         /* the kind whose steps also remove this one, or 0 */
     enum ph_record_restore restore;
     unsigned effects;
     const char *label;              /* precedes the user's name when `mirror recover` reports a change */

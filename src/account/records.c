@@ -18,16 +18,17 @@ static struct ph_uuid site_id(const struct ph_record_partition *partition, unsig
                              partition->shards > 0 ? ph_bytes_of(&letter, 1) : ph_bytes_str(partition->part));
 }
 
-struct ph_uuid ph_record_rows_id(enum ph_record_id kind, struct ph_bytes owner)
+struct ph_uuid ph_record_rows_id(enum ph_record_id kind, struct ph_id owner)
 {
     const struct ph_record_kind *row = ph_record_kind((int)kind);
     const struct ph_record_partition *partition = &row->partition;
     if (row->owner != PH_OWNER_SITE && row->owner != PH_OWNER_INDEX) {
-        return ph_uuid_from_name(ph_bytes_str(partition->space), owner, ph_bytes_str(partition->part));
+        return ph_uuid_from_name(ph_bytes_str(partition->space), owner.text, ph_bytes_str(partition->part));
     }
-    return site_id(partition, partition->shards == 0
-                                  ? 0
-                                  : (unsigned)(XXH3_64bits(owner.ptr, owner.len) % partition->shards));
+    return site_id(partition,
+                   partition->shards == 0
+                       ? 0
+                       : (unsigned)(XXH3_64bits(owner.text.ptr, owner.text.len) % partition->shards));
 }
 
 struct ph_uuid ph_record_shard_id(enum ph_record_id kind, unsigned shard)
@@ -43,9 +44,9 @@ void ph_record_each_site_id(const struct ph_record_kind *kind, void (*each)(stru
     }
 }
 
-struct ph_uuid ph_record_reader_id(struct ph_bytes user)
+struct ph_uuid ph_record_reader_id(struct ph_id user)
 {
-    return ph_uuid_from_name(PH_BYTES("#metadata"), user, PH_BYTES("mailbox"));
+    return ph_uuid_from_name(PH_BYTES("#metadata"), user.text, PH_BYTES("mailbox"));
 }
 
 static struct ph_bytes join(const char *prefix, struct ph_bytes key, struct ph_arena *arena)
@@ -59,7 +60,7 @@ static struct ph_bytes stored_key(enum ph_record_id kind, struct ph_bytes key, s
     return join(ph_record_kind((int)kind)->partition.prefix, key, arena);
 }
 
-static struct ph_db_read read_of(ph_stmt_id stmt, enum ph_record_id kind, struct ph_bytes owner,
+static struct ph_db_read read_of(ph_stmt_id stmt, enum ph_record_id kind, struct ph_id owner,
                                  struct ph_bytes key, struct ph_arena *arena)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
@@ -85,7 +86,7 @@ static int visit(const struct ph_annotation *row, void *ctx)
     return result;
 }
 
-int ph_records_list(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes prefix,
+int ph_records_list(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes prefix,
                     ph_record_visitor *each, void *ctx, struct ph_error *err)
 {
     const struct ph_record_partition *partition = &ph_record_kind((int)kind)->partition;
@@ -100,7 +101,7 @@ int ph_records_list(struct ph_db *db, enum ph_record_id kind, struct ph_bytes ow
     return PH_OK;
 }
 
-struct ph_db_read ph_records_read(enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes prefix,
+struct ph_db_read ph_records_read(enum ph_record_id kind, struct ph_id owner, struct ph_bytes prefix,
                                   struct ph_arena *arena)
 {
     return read_of(PH_STMT_ANNOTATION_LIST, kind, owner, prefix, arena);
@@ -128,7 +129,7 @@ static int take_value(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
     return result < 0 ? result : PH_OK;
 }
 
-int ph_records_get(struct ph_db *db, enum ph_record_id kind, const struct ph_bytes *owners,
+int ph_records_get(struct ph_db *db, enum ph_record_id kind, const struct ph_id *owners,
                    const struct ph_bytes *keys, size_t count, struct ph_arena *arena,
                    struct ph_bytes *out_values, struct ph_error *err)
 {
@@ -142,13 +143,13 @@ int ph_records_get(struct ph_db *db, enum ph_record_id kind, const struct ph_byt
                                          &(struct reading){arena, out_values}, err);
 }
 
-int ph_record_get(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                   struct ph_arena *arena, struct ph_bytes *out_value, struct ph_error *err)
 {
     return ph_records_get(db, kind, &owner, &key, 1, arena, out_value, err);
 }
 
-int ph_record_get_number(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get_number(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                          uint64_t *out_number, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
@@ -167,7 +168,7 @@ static int take_bytes(const struct ph_annotation *row, void *ctx)
     return 1;
 }
 
-int ph_record_get_bytes(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get_bytes(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                         struct ph_arena *arena, struct ph_bytes *out_value, struct ph_error *err)
 {
     const struct ph_db_read read = read_of(PH_STMT_SCRIPT_CONTENT_GET, kind, owner, key, arena);
@@ -185,8 +186,8 @@ int ph_record_get_bytes(struct ph_db *db, enum ph_record_id kind, struct ph_byte
     return result < 0 ? result : PH_OK;
 }
 
-int ph_records_written(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner,
-                       int64_t *out_written_us, struct ph_error *err)
+int ph_records_written(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, int64_t *out_written_us,
+                       struct ph_error *err)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     struct ph_rows *rows;
@@ -219,7 +220,7 @@ static void note_access(struct ph_plan_entry *entry, enum ph_record_id kind, str
 }
 
 void ph_record_write(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record_id kind,
-                     struct ph_bytes owner, struct ph_bytes key, const struct ph_bytes *value)
+                     struct ph_id owner, struct ph_bytes key, const struct ph_bytes *value)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     struct ph_plan_entry **added = plan->last;
@@ -227,19 +228,18 @@ void ph_record_write(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_rec
     note_access(*added, kind, key);
 }
 
-void ph_record_put(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+void ph_record_put(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                    struct ph_bytes value)
 {
     ph_record_write(plan, PH_STAGE_TRUTH, kind, owner, key, &value);
 }
 
-void ph_record_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner,
-                      struct ph_bytes key)
+void ph_record_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key)
 {
     ph_record_write(plan, PH_STAGE_REMOVE_TRUTH, kind, owner, key, NULL);
 }
 
-void ph_record_set(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+void ph_record_set(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                    struct ph_bytes value)
 {
     if (value.len > 0) {
@@ -250,14 +250,14 @@ void ph_record_set(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes
 }
 
 void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind,
-                            struct ph_bytes owner, const struct ph_record_entry *entry, unsigned seconds)
+                            struct ph_id owner, const struct ph_record_entry *entry, unsigned seconds)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     const struct ph_annotation row = {stored_key(kind, entry->key, plan->arena), entry->value};
     ph_store_annotation_put_expiring(db, plan, &id, &row, seconds);
 }
 
-void ph_records_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner)
+void ph_records_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     struct ph_plan_entry **added = plan->last;
@@ -265,24 +265,16 @@ void ph_records_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_b
     note_access(*added, kind, PH_BYTES(""));
 }
 
-int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes user,
+int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind, struct ph_id user,
                      struct ph_error *err)
 {
     struct ph_bytes value;
-    PH_TRY(ph_record_get(db, kind, user, user, plan->arena, &value, err));
+    PH_TRY(ph_record_get(db, kind, user, user.text, plan->arena, &value, err));
     if (value.len == 0) {
         return PH_OK;
     }
-    ph_record_remove(plan, kind, user, user);
+    ph_record_remove(plan, kind, user, user.text);
     return 1;
-}
-
-int ph_records_move(struct ph_db *db, const struct ph_clock *clock, enum ph_record_id kind,
-                    struct ph_bytes from, struct ph_bytes to, struct ph_error *err)
-{
-    return ph_store_annotation_move(
-        db, clock, (struct ph_annotation_range){ph_record_rows_id(kind, from), PH_BYTES("")},
-        (struct ph_annotation_range){ph_record_rows_id(kind, to), PH_BYTES("")}, err);
 }
 
 /* ---- Marks ---- */
@@ -309,8 +301,7 @@ void ph_record_unmark(struct ph_plan *plan, struct ph_record_mark mark)
     ph_record_remove(plan, mark.kind, mark.owner, join("#", mark.name, plan->arena));
 }
 
-void ph_record_expire_marks(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner,
-                            int64_t now_ms)
+void ph_record_expire_marks(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, int64_t now_ms)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_ANNOTATION_PURGE, ph_uuid_value(&id), ph_i64(now_ms));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Reads and writes the records of a kind that has a partition (account/records.def). For each owner, a kind is a sorted list of keys
- * with values. OWNER is a canonical name or an account's key, as the kind says. For an index it is the user, and the site's kinds ignore it.
+ * with values. OWNER is an account's id, and PH_NO_ID for the site. For an index it is the user. A kind with another owner passes its text as one.
  *
  * Threads: any. Blocking: the functions that take ERR. A plan copies its arguments.
  */
@@ -9,6 +9,7 @@
 #define PH_ACCOUNT_RECORDS_H
 
 #include "account/record_kinds.h"
+#include "base/id.h"
 #include "db/db.h"
 
 struct ph_record_entry {
@@ -24,60 +25,56 @@ typedef int ph_record_visitor(const struct ph_record_entry *entry, void *ctx);
 /* ---- Reading ---- */
 
 /* Lists the entries whose keys start with PREFIX, in the order of their bytes. For an index, it lists all users. */
-int ph_records_list(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes prefix,
+int ph_records_list(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes prefix,
                     ph_record_visitor *each, void *ctx, struct ph_error *err) PH_MUST_USE;
 /* The same as one of the reads of ph_db_query_each, for a kind without a prefix of its own. The read is in ARENA. */
-struct ph_db_read ph_records_read(enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes prefix,
+struct ph_db_read ph_records_read(enum ph_record_id kind, struct ph_id owner, struct ph_bytes prefix,
                                   struct ph_arena *arena);
 int ph_records_take(struct ph_rows *rows, struct ph_bytes prefix, ph_record_visitor *each, void *ctx,
                     struct ph_error *err) PH_MUST_USE;
 
 /* Reads a value in UTF-8 into ARENA. It is empty if there is none. */
-int ph_record_get(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                   struct ph_arena *arena, struct ph_bytes *out_value, struct ph_error *err) PH_MUST_USE;
 /* The same for COUNT pairs of an owner and a key, in parallel. */
-int ph_records_get(struct ph_db *db, enum ph_record_id kind, const struct ph_bytes *owners,
+int ph_records_get(struct ph_db *db, enum ph_record_id kind, const struct ph_id *owners,
                    const struct ph_bytes *keys, size_t count, struct ph_arena *arena,
                    struct ph_bytes *out_values, struct ph_error *err) PH_MUST_USE;
 /* Reads a decimal value, or 0 if there is none. */
-int ph_record_get_number(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get_number(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                          uint64_t *out_number, struct ph_error *err) PH_MUST_USE;
 /* Reads a value of any bytes. PH_ENOTFOUND: there is none. */
-int ph_record_get_bytes(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get_bytes(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                         struct ph_arena *arena, struct ph_bytes *out_value, struct ph_error *err) PH_MUST_USE;
 /* Reads when the entries last changed, or 0 if there are none. Only for a keyspace that is shared with James. */
-int ph_records_written(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner,
-                       int64_t *out_written_us, struct ph_error *err) PH_MUST_USE;
+int ph_records_written(struct ph_db *db, enum ph_record_id kind, struct ph_id owner, int64_t *out_written_us,
+                       struct ph_error *err) PH_MUST_USE;
 
 /* ---- Writing ---- */
 
-void ph_record_put(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+void ph_record_put(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                    struct ph_bytes value);
-void ph_record_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner,
-                      struct ph_bytes key);
+void ph_record_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key);
 /* One of the two, in STAGE. VALUE is NULL for a removal. */
 void ph_record_write(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record_id kind,
-                     struct ph_bytes owner, struct ph_bytes key, const struct ph_bytes *value);
+                     struct ph_id owner, struct ph_bytes key, const struct ph_bytes *value);
 /* Puts VALUE, or removes the entry if VALUE is empty. */
-void ph_record_set(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
+void ph_record_set(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, struct ph_bytes key,
                    struct ph_bytes value);
 /* Puts a value in UTF-8, which Cassandra deletes after SECONDS. */
 void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind,
-                            struct ph_bytes owner, const struct ph_record_entry *entry, unsigned seconds);
+                            struct ph_id owner, const struct ph_record_entry *entry, unsigned seconds);
 /* Removes a whole partition, so KIND must not share it with another kind or owner. */
-void ph_records_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner);
+void ph_records_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner);
 /* Takes USER out of an index, but only if the user is in it: Cassandra would read the tombstone for days. Returns 1 if so. */
-int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes user,
+int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind, struct ph_id user,
                      struct ph_error *err) PH_MUST_USE;
-/* Gives the partition of FROM to TO. It can be repeated. */
-int ph_records_move(struct ph_db *db, const struct ph_clock *clock, enum ph_record_id kind,
-                    struct ph_bytes from, struct ph_bytes to, struct ph_error *err) PH_MUST_USE;
 
 /* ---- Marks: entries without a value, which expire ---- */
 
 struct ph_record_mark {
     enum ph_record_id kind;
-    struct ph_bytes owner;
+    struct ph_id owner;
     struct ph_bytes name;
 };
 
@@ -89,7 +86,6 @@ void ph_record_mark(struct ph_db *db, const struct ph_clock *clock, struct ph_pl
                     struct ph_record_mark mark, uint64_t seconds);
 void ph_record_unmark(struct ph_plan *plan, struct ph_record_mark mark);
 /* Removes the marks of OWNER that expired before NOW_MS. Only for a local store. */
-void ph_record_expire_marks(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner,
-                            int64_t now_ms);
+void ph_record_expire_marks(struct ph_plan *plan, enum ph_record_id kind, struct ph_id owner, int64_t now_ms);
 
 #endif

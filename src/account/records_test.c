@@ -42,7 +42,7 @@ static void released_records_stay_where_they_are(void **state)
     };
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        const struct ph_uuid id = ph_record_rows_id(rows[i].kind, PH_BYTES("a@b"));
+        const struct ph_uuid id = ph_record_rows_id(rows[i].kind, ph_id_stored(PH_BYTES("a@b")));
         const struct ph_uuid expected = ph_uuid_from_name(
             ph_bytes_str(rows[i].space), ph_bytes_str(rows[i].owner), ph_bytes_str(rows[i].part));
         assert_memory_equal(&id, &expected, sizeof id);
@@ -54,8 +54,8 @@ static bool share_partition(const struct ph_record_kind *a, const struct ph_reco
     if (a == b || a->partition.space == NULL || b->partition.space == NULL) {
         return false;
     }
-    const struct ph_uuid one = ph_record_rows_id((enum ph_record_id)a->id, PH_BYTES("a@b"));
-    const struct ph_uuid other = ph_record_rows_id((enum ph_record_id)b->id, PH_BYTES("a@b"));
+    const struct ph_uuid one = ph_record_rows_id((enum ph_record_id)a->id, ph_id_stored(PH_BYTES("a@b")));
+    const struct ph_uuid other = ph_record_rows_id((enum ph_record_id)b->id, ph_id_stored(PH_BYTES("a@b")));
     return ph_uuid_eq(&one, &other);
 }
 
@@ -82,17 +82,15 @@ static void every_kind_has_one_place_and_a_name_of_its_own(void **state)
     assert_null(ph_record_kind('?'));
 }
 
-/* The next holder of the name would get it. */
-static void what_a_name_owns_leaves_the_name(void **state)
+/* The next holder of an address would get anything else. */
+static void an_address_owns_only_its_id(void **state)
 {
     (void)state;
     for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count;
          kind++) {
-        const unsigned events =
-            kind->events | (kind->part_of == 0 ? 0 : ph_record_kind(kind->part_of)->events);
-        if (kind->owner == PH_OWNER_NAME && kind->partition.space != NULL) {
-            assert_int_not_equal(events & PH_ACCOUNT_PURGE, 0);
-            assert_int_not_equal(events & (PH_ACCOUNT_RENAME_FIRST | PH_ACCOUNT_RENAME_LAST), 0);
+        if (kind->owner == PH_OWNER_NAME) {
+            assert_true(kind->id == PH_ACCOUNT_ADDRESS || kind->id == PH_DOMAIN_TENURE ||
+                        ph_bytes_starts(ph_bytes_str(kind->name), PH_BYTES("domain")));
         }
     }
 }
@@ -147,7 +145,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(released_records_stay_where_they_are),
         cmocka_unit_test(every_kind_has_one_place_and_a_name_of_its_own),
-        cmocka_unit_test(what_a_name_owns_leaves_the_name),
+        cmocka_unit_test(an_address_owns_only_its_id),
         cmocka_unit_test(states_are_listed_by_kind_subject_and_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

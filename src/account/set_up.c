@@ -18,9 +18,9 @@ void ph_accounts_confirm_set_up(struct ph_accounts *accounts)
     ph_evidence_confirm(ph_db_evidence(accounts->db), PH_PROBLEM_NO_DOMAIN);
 }
 
-static int stop_at_first(struct ph_bytes name, void *ctx)
+static int stop_at_first(struct ph_id user, void *ctx)
 {
-    (void)name;
+    (void)user;
     (void)ctx;
     return 1;
 }

@@ -56,6 +56,12 @@ void ph_state_cache_fini(struct ph_state_cache *cache)
 {
     ph_map_fini(&cache->items, free);
     ph_map_fini(&cache->lists, free);
+    struct ph_state_item *next;
+    for (struct ph_state_item *item = LIST_FIRST(&cache->retired); item != NULL; item = next) {
+        next = LIST_NEXT(item, links[PH_STATES_ALL]);
+        free(item);
+    }
+    LIST_INIT(&cache->retired);
 }
 
 struct ph_state_item *ph_state_cache_find(const struct ph_state_cache *cache, int state, struct ph_bytes name)
@@ -85,7 +91,7 @@ struct ph_state_item *ph_state_cache_add(struct ph_state_cache *cache, int state
     return item;
 }
 
-void ph_state_cache_remove(struct ph_state_cache *cache, struct ph_state_item *item)
+static void unlink_item(struct ph_state_cache *cache, struct ph_state_item *item)
 {
     struct key keys[PH_STATE_INDEXES];
     for (unsigned i = keys_of(item, keys); i-- > 0;) {
@@ -97,7 +103,18 @@ void ph_state_cache_remove(struct ph_state_cache *cache, struct ph_state_item *i
         }
     }
     ph_map_remove(&cache->items, &item->node);
+}
+
+void ph_state_cache_remove(struct ph_state_cache *cache, struct ph_state_item *item)
+{
+    unlink_item(cache, item);
     free(item);
+}
+
+void ph_state_cache_retire(struct ph_state_cache *cache, struct ph_state_item *item)
+{
+    unlink_item(cache, item);
+    LIST_INSERT_HEAD(&cache->retired, item, links[PH_STATES_ALL]);
 }
 
 const struct ph_state_item *ph_state_cache_first(const struct ph_state_cache *cache, int state,

@@ -26,6 +26,7 @@ struct ph_state_item {
 struct ph_state_cache {
     struct ph_map items;
     struct ph_map lists;
+    LIST_HEAD(, ph_state_item) retired;
 };
 
 void ph_state_cache_fini(struct ph_state_cache *cache);
@@ -35,6 +36,8 @@ struct ph_state_item *ph_state_cache_find(const struct ph_state_cache *cache, in
 struct ph_state_item *ph_state_cache_add(struct ph_state_cache *cache, int state, struct ph_bytes name,
                                          struct ph_bytes value);
 void ph_state_cache_remove(struct ph_state_cache *cache, struct ph_state_item *item);
+/* Removes ITEM, but keeps its texts until ph_state_cache_fini. */
+void ph_state_cache_retire(struct ph_state_cache *cache, struct ph_state_item *item);
 /* Returns the first item of STATE that has TEXT in INDEX, or NULL. LIST_NEXT(item, links[INDEX]) is the next. */
 const struct ph_state_item *ph_state_cache_first(const struct ph_state_cache *cache, int state,
                                                  enum ph_state_index index, struct ph_bytes text);

@@ -33,7 +33,7 @@ void ph_state_rows_fini(struct ph_state_rows *rows)
 /* Adds no row if it fails. */
 static int read_range(struct ph_db *db, struct range range, struct ph_state_rows *rows, struct ph_error *err)
 {
-    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
     const size_t count = rows->list.count;
     struct ph_rows *found;
     int result = ph_db_query(db, &found, err, PH_STMT_ACCOUNT_STATES, ph_uuid_value(&id), ph_text(range.from),
@@ -79,7 +79,7 @@ static int read_in_parts(struct ph_db *db, struct ph_state_rows *rows, struct ph
 
 int ph_state_rows_read(struct ph_db *db, struct ph_state_rows *rows, struct ph_error *err)
 {
-    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
     return ph_db_traits(db)->is_local
                ? ph_store_annotation_list(db, &id, PH_BYTES(""), ph_state_rows_add, rows, err)
                : read_in_parts(db, rows, err);

@@ -4,7 +4,7 @@
 #include "account/accounts-private.h"
 #include "account/customers.h"
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/domain_tenure.h"
 #include "account/subject_rows.h"
 #include "account/withdrawn.h"
 #include "base/local.h"
@@ -15,31 +15,29 @@ enum { LOCK_SECONDS = 10 };
 /* The account that is checked or changed. */
 struct job {
     struct ph_accounts *accounts;
-    struct ph_bytes user;
-    struct ph_bytes key;
+    struct ph_id user;
+    struct ph_bytes address;
     struct ph_arena arena;
     struct ph_error *err;
 };
 
-static void begin_job(struct job *job, struct ph_accounts *accounts, struct ph_bytes user,
-                      struct ph_error *err)
+static void begin_job(struct job *job, struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
     *job = (struct job){.accounts = accounts, .user = user, .err = err};
     ph_arena_init(&job->arena, 0);
-    job->key = ph_identity_key(accounts->states, user, &job->arena);
+    job->address = ph_user_name(accounts, user);
 }
 
-void ph_subject_uncache(struct ph_accounts *accounts, struct ph_bytes key)
+void ph_subject_uncache(struct ph_accounts *accounts, struct ph_id user)
 {
-    ph_name_cache_drop(accounts->names, PH_NAME_SUBJECT, key);
+    ph_name_cache_drop(accounts->names, PH_NAME_SUBJECT, user.text);
 }
 
-int ph_subject_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_subject_get(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                    struct ph_subject *out_subject, struct ph_error *err)
 {
-    const struct ph_bytes key = ph_identity_key(accounts->states, user, arena);
-    ph_subject_uncache(accounts, key);
-    return ph_subject_row_get(accounts, key, arena, out_subject, err);
+    ph_subject_uncache(accounts, user);
+    return ph_subject_row_get(accounts, user, arena, out_subject, err);
 }
 
 /* A binding to an earlier provider says nothing about the subjects of the present one. */
@@ -70,50 +68,48 @@ static int lock_bindings(struct job *job)
     return PH_OK;
 }
 
-static struct ph_authored authored_of(struct ph_bytes key, struct ph_bytes subject, struct ph_arena *arena)
+static struct ph_authored authored_of(struct ph_id user, struct ph_bytes subject, struct ph_arena *arena)
 {
-    return (struct ph_authored){ph_bytes_str(ph_arena_printf(arena, "u:%s", ph_arena_strdup(arena, key))),
-                                ph_record_kind(PH_RECORD_OIDC_SUBJECT)->name, PH_BYTES(""), subject,
-                                PH_AUTHOR_SITE};
+    return (struct ph_authored){
+        ph_bytes_str(ph_arena_printf(arena, "u:%s", ph_arena_strdup(arena, user.text))),
+        ph_record_kind(PH_RECORD_OIDC_SUBJECT)->name, PH_BYTES(""), subject, PH_AUTHOR_SITE};
 }
 
-int ph_subject_note_author(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes subject,
+int ph_subject_note_author(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes subject,
                            enum ph_rule_author author, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    const struct ph_authored binding =
-        authored_of(ph_identity_key(accounts->states, user, &arena), subject, &arena);
+    const struct ph_authored binding = authored_of(user, subject, &arena);
     return ph_author_set(accounts, &binding, author, PH_BYTES(""), err);
 }
 
 /* A customer can type any subject, so their binding counts only among their own accounts. */
-static bool is_another_customers(struct job *job, struct ph_bytes key, struct ph_bytes user,
-                                 const struct ph_subject *bound)
+static bool is_another_customers(struct job *job, struct ph_id user, const struct ph_subject *bound)
 {
-    const struct ph_authored binding = authored_of(key, bound->subject, &job->arena);
+    const struct ph_authored binding = authored_of(user, bound->subject, &job->arena);
     return ph_author_get(job->accounts, &binding, &job->arena) != PH_AUTHOR_SITE &&
-           !ph_domains_have_same_customer(job->accounts, ph_domain_of(user), ph_domain_of(job->user));
+           !ph_domains_have_same_customer(job->accounts, ph_domain_of(ph_user_name(job->accounts, user)),
+                                          ph_domain_of(job->address));
 }
 
-/* Finds another account that is bound to SUBJECT. *OUT_USER is empty if there is none. */
-static int find_other(struct job *job, const struct ph_subject *subject, struct ph_bytes *out_user)
+/* Finds the address of another account that is bound to SUBJECT. *OUT_NAME is empty if there is none. */
+static int find_other(struct job *job, const struct ph_subject *subject, struct ph_bytes *out_name)
 {
     struct ph_accounts *accounts = job->accounts;
     struct ph_subject_candidate *one = NULL;
-    *out_user = PH_BYTES("");
+    *out_name = PH_BYTES("");
     PH_TRY(ph_subject_index_get(accounts, subject->subject, &job->arena, &one, job->err));
-    for (; one != NULL && out_user->len == 0; one = one->next) {
-        struct ph_bytes user;
+    for (; one != NULL && out_name->len == 0; one = one->next) {
+        const struct ph_id user = one->user;
         struct ph_subject bound;
-        if (ph_bytes_eq(one->key, job->key) ||
-            !ph_identity_find(accounts->states, one->key, &job->arena, &user)) {
+        if (ph_id_eq(user, job->user) || !ph_user_is_current(accounts, user)) {
             continue;
         }
         PH_TRY(ph_subject_get(accounts, user, &job->arena, &bound, job->err));
-        if (is_same(&bound, subject) && !is_another_customers(job, one->key, user, &bound)) {
-            /* The identity does not record a removal by James. */
+        if (is_same(&bound, subject) && !is_another_customers(job, user, &bound)) {
+            /* The table of addresses does not record a removal by James. */
             const int result = ph_accounts_check_user(accounts, user, job->err);
-            *out_user = result == PH_OK ? user : *out_user;
+            *out_name = result == PH_OK ? ph_user_name(accounts, user) : *out_name;
             PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
         }
     }
@@ -134,15 +130,16 @@ static int check_no_other(struct job *job, const struct ph_subject *subject)
 static int check_exclusive(struct job *job, const struct ph_subject *subject)
 {
     struct ph_name_cache *cache = job->accounts->names;
-    struct ph_bytes key = {0};
+    struct ph_id holder = {0};
     bool is_there = false;
-    if (ph_name_cache_get(cache, PH_NAME_SUBJECT_HOLDER, subject->subject, &job->arena, &is_there, &key) &&
-        ph_bytes_eq(key, job->key)) {
+    if (ph_name_cache_get(cache, PH_NAME_SUBJECT_HOLDER, subject->subject, &job->arena, &is_there,
+                          &holder.text) &&
+        ph_id_eq(holder, job->user)) {
         return PH_OK;
     }
     const uint64_t mark = ph_name_cache_mark(cache);
     PH_TRY(check_no_other(job, subject));
-    ph_name_cache_put(cache, mark, PH_NAME_SUBJECT_HOLDER, subject->subject, true, job->key);
+    ph_name_cache_put(cache, mark, PH_NAME_SUBJECT_HOLDER, subject->subject, true, job->user.text);
     return PH_OK;
 }
 
@@ -156,10 +153,10 @@ static int bind_if_free(struct job *job, const struct ph_subject *subject)
                        "another account is bound to this OIDC subject; unbind that one first with "
                        "user set --oidc-subject \"\"");
     }
-    return ph_subject_row_put(job->accounts, job->key, subject, job->err);
+    return ph_subject_row_put(job->accounts, job->user, subject, job->err);
 }
 
-int ph_subject_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_subject *subject,
+int ph_subject_set(struct ph_accounts *accounts, struct ph_id user, const struct ph_subject *subject,
                    struct ph_error *err)
 {
     if (subject->subject.len > PH_OIDC_SUBJECT_MAX) {
@@ -168,13 +165,13 @@ int ph_subject_set(struct ph_accounts *accounts, struct ph_bytes user, const str
     struct job job;
     begin_job(&job, accounts, user, err);
     struct ph_subject old = {0};
-    int result = ph_subject_row_get(accounts, job.key, &job.arena, &old, err);
+    int result = ph_subject_row_get(accounts, job.user, &job.arena, &old, err);
     if (result == PH_OK && old.subject.len > 0 && !ph_bytes_eq(old.subject, subject->subject)) {
-        result =
-            ph_withdrawn_note(accounts, &(struct ph_granted){PH_RECORD_OIDC_SUBJECT, user, old.subject}, err);
+        result = ph_withdrawn_note(
+            accounts, &(struct ph_granted){PH_RECORD_OIDC_SUBJECT, job.address, old.subject}, err);
     }
     if (result == PH_OK) {
-        result = subject->subject.len == 0 ? ph_subject_row_put(accounts, job.key, subject, err)
+        result = subject->subject.len == 0 ? ph_subject_row_put(accounts, job.user, subject, err)
                                            : lock_bindings(&job);
     }
     if (result == PH_OK && subject->subject.len > 0) {
@@ -187,17 +184,38 @@ int ph_subject_set(struct ph_accounts *accounts, struct ph_bytes user, const str
 
 /* ---- Tokens ---- */
 
+/* Reports whether USER is another account that had the address of JOB. */
+static bool had_address(const struct job *job, struct ph_id user)
+{
+    return !ph_id_eq(user, job->user) &&
+           (ph_bytes_eq(ph_user_name(job->accounts, user), job->address) ||
+            ph_bytes_eq(ph_id_first_address(user.text), job->address) ||
+            ph_id_eq(user, ph_address_row(job->accounts->states, job->address).previous));
+}
+
 static int check_former_holders(struct job *job, const struct ph_oidc_verdict *token)
 {
-    struct ph_former_holders former;
-    ph_identity_former(job->accounts->states, job->user, &job->arena, &former);
-    if (token->issued_seconds > 0 && (uint64_t)token->issued_seconds < former.until_us / 1000000) {
+    struct ph_accounts *accounts = job->accounts;
+    if (token->issued_seconds > 0 &&
+        (uint64_t)token->issued_seconds < ph_name_held_since_us(accounts, job->address) / 1000000) {
         return ph_fail(job->err, PH_EDENIED, "the token is older than the account");
     }
-    for (unsigned i = 0; i < former.count; i++) {
-        struct ph_subject bound;
-        PH_TRY(ph_subject_row_get(job->accounts, former.keys[i], &job->arena, &bound, job->err));
-        if (is_same(&bound, &(struct ph_subject){token->issuer, token->subject})) {
+    const struct ph_address_row row = ph_address_row(accounts->states, job->address);
+    if (row.since_us == 0 || token->subject.len == 0) {
+        return PH_OK;
+    }
+    /* A partial backup has no index. */
+    struct ph_subject_candidate previous = {row.previous, UINT64_MAX};
+    PH_TRY(ph_subject_index_get(accounts, token->subject, &job->arena, &previous.next, job->err));
+    for (const struct ph_subject_candidate *one = &previous; one != NULL; one = one->next) {
+        struct ph_subject bound = {0};
+        if (ph_id_is_set(one->user) && had_address(job, one->user)) {
+            PH_TRY(ph_subject_row_get(accounts, one->user, &job->arena, &bound, job->err));
+        }
+        /* In a keyspace shared with James, all holders have one id, and only the index outlives each. */
+        const bool had_same_id =
+            ph_id_eq(one->user, job->user) && !ph_id_survives(accounts->states, one->user, one->bound_us);
+        if (had_same_id || is_same(&bound, &(struct ph_subject){token->issuer, token->subject})) {
             return ph_fail(
                 job->err, PH_EDENIED,
                 "the token's subject had an earlier account with this address: see user set --oidc-subject");
@@ -209,8 +227,8 @@ static int check_former_holders(struct job *job, const struct ph_oidc_verdict *t
 /* Checks that the address in TOKEN is enough to open an account without a binding. */
 static int check_unbound(struct job *job, const struct ph_oidc_verdict *token)
 {
-    if (ph_account_state_get(job->accounts->states, PH_RULE_ADMINISTRATOR, job->key, NULL, NULL) ||
-        ph_account_state_get(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL)) {
+    if (ph_account_state_get(job->accounts->states, PH_RULE_ADMINISTRATOR, job->user.text, NULL, NULL) ||
+        ph_account_state_get(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->user.text, NULL, NULL)) {
         return ph_fail(job->err, PH_EDENIED,
                        "an account with a role or a second factor must be bound with user set "
                        "--oidc-subject; the token's subject is \"%s\"",
@@ -230,14 +248,14 @@ static int bind_first(struct job *job, const struct ph_oidc_verdict *token, stru
     PH_TRY(check_unbound(job, token));
     PH_TRY(check_no_other(job, out_bound));
     /* A full disk must not prevent logins. The next one tries again. */
-    (void)!ph_subject_row_put(job->accounts, job->key, out_bound, &(struct ph_error){0});
+    (void)!ph_subject_row_put(job->accounts, job->user, out_bound, &(struct ph_error){0});
     return PH_OK;
 }
 
 static int check_token(struct job *job, const struct ph_oidc_verdict *token)
 {
     struct ph_subject bound;
-    int result = ph_subject_row_get(job->accounts, job->key, &job->arena, &bound, job->err);
+    int result = ph_subject_row_get(job->accounts, job->user, &job->arena, &bound, job->err);
     if (result == PH_OK && !applies(&bound, token->issuer)) {
         if (token->subject.len == 0) {
             return check_unbound(job, token);
@@ -256,7 +274,7 @@ static int check_token(struct job *job, const struct ph_oidc_verdict *token)
     return result == PH_OK && bound.issuer.len > 0 ? check_exclusive(job, &bound) : result;
 }
 
-int ph_subject_check(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_oidc_verdict *token,
+int ph_subject_check(struct ph_accounts *accounts, struct ph_id user, const struct ph_oidc_verdict *token,
                      struct ph_error *err)
 {
     struct job job;

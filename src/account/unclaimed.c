@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The state PH_ACCOUNT_UNCLAIMED of "NAME\tKEY" is "DATACENTER MICROSECONDS". */
+/* The state PH_ACCOUNT_UNCLAIMED of "NAME\tID" is the datacenter. */
 #include "account/unclaimed.h"
 
 #include "account/accounts-private.h"
-#include "account/identity.h"
 #include "base/local.h"
 #include "db/cluster.h"
-#include "store/account/created.h"
 
 struct listing {
     struct ph_arena *arena;
@@ -19,10 +17,10 @@ static void take(struct ph_bytes name, struct ph_bytes value, void *ctx)
     struct listing *listing = ctx;
     if (listing->count < PH_UNCLAIMED_MAX && listing->items != NULL) {
         struct ph_unclaimed *item = &listing->items[listing->count];
-        *item = (struct ph_unclaimed){
-            .key = ph_arena_bytes(listing->arena, ph_bytes_from(name, ph_bytes_find(name, '\t') + 1))};
-        (void)(ph_bytes_to_u64(ph_bytes_next_word(&value), &item->datacenter) &&
-               ph_bytes_to_u64(value, &item->created_us));
+        *item =
+            (struct ph_unclaimed){.user = ph_id_stored(ph_arena_bytes(
+                                      listing->arena, ph_bytes_from(name, ph_bytes_find(name, '\t') + 1)))};
+        (void)ph_bytes_to_u64(ph_bytes_next_word(&value), &item->datacenter);
     }
     listing->count += listing->count < PH_UNCLAIMED_MAX ? 1 : 0;
 }
@@ -44,52 +42,48 @@ static uint32_t local_datacenter(struct ph_accounts *accounts)
     return id;
 }
 
-static int store(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes key,
-                 const int64_t *created_us, struct ph_error *err)
+static int store(struct ph_accounts *accounts, struct ph_bytes name, struct ph_id user, bool is_set,
+                 struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     const char *subject =
-        ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, name), ph_arena_strdup(&arena, key));
-    const char *value = created_us == NULL
-                            ? ""
-                            : ph_arena_printf(&arena, "%lu %lld", (unsigned long)local_datacenter(accounts),
-                                              (long long)*created_us);
+        ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, name), ph_arena_strdup(&arena, user.text));
+    const char *value =
+        is_set ? ph_arena_printf(&arena, "%lu", (unsigned long)local_datacenter(accounts)) : "";
     return ph_account_state_set(accounts->states, PH_ACCOUNT_UNCLAIMED, ph_bytes_str(subject),
                                 ph_bytes_str(value), err);
 }
 
-int ph_unclaimed_add(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes key,
+int ph_unclaimed_add(struct ph_accounts *accounts, struct ph_bytes name, struct ph_id user,
                      struct ph_error *err)
 {
-    int64_t created_us = 0;
-    const int result = ph_store_user_created(accounts->db, name, &created_us, err);
-    return result == PH_OK || result == PH_ENOTFOUND ? store(accounts, name, key, &created_us, err) : result;
+    return store(accounts, name, user, true, err);
 }
 
-int ph_unclaimed_remove(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes key,
+int ph_unclaimed_remove(struct ph_accounts *accounts, struct ph_bytes name, struct ph_id user,
                         struct ph_error *err)
 {
-    return store(accounts, name, key, NULL, err);
+    return store(accounts, name, user, false, err);
 }
 
-/* A rival's rows arrive in any order, so its password or its key may be here before its state. */
-int ph_unclaimed_check(struct ph_accounts *accounts, struct ph_bytes name, bool is_login,
-                       struct ph_error *err)
+bool ph_user_is_unclaimed(struct ph_account_states *states, struct ph_id user)
 {
-    if (!ph_account_state_is_used(accounts->states, PH_ACCOUNT_UNCLAIMED)) {
+    return states != NULL && ph_account_state_is_used(states, PH_ACCOUNT_UNCLAIMED) &&
+           ph_unclaimed_list(states, ph_id_address(states, user), NULL, NULL) > 0;
+}
+
+/* A rival's rows arrive in any order, so the name may stand for its id before its state is here. */
+int ph_unclaimed_check(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
+{
+    if (!ph_user_is_unclaimed(accounts->states, user)) {
         return PH_OK;
     }
     struct ph_unclaimed list[PH_UNCLAIMED_MAX];
     PH_LOCAL_ARENA(arena);
+    const struct ph_bytes name = ph_user_name(accounts, user);
     const size_t count = ph_unclaimed_list(accounts->states, name, &arena, list);
-    bool is_usable =
-        count == 0 || (count == 1 && list[0].datacenter == local_datacenter(accounts) &&
-                       ph_bytes_eq(list[0].key, ph_identity_key(accounts->states, name, &arena)));
-    if (is_usable && is_login && count == 1) {
-        int64_t created_us = 0;
-        is_usable = ph_store_user_created(accounts->db, name, &created_us, NULL) == PH_OK &&
-                    (uint64_t)created_us == list[0].created_us;
-    }
+    const bool is_usable = count == 0 || (count == 1 && list[0].datacenter == local_datacenter(accounts) &&
+                                          ph_id_eq(list[0].user, user) && ph_user_is_current(accounts, user));
     return is_usable
                ? PH_OK
                : ph_fail(
@@ -98,13 +92,13 @@ int ph_unclaimed_check(struct ph_accounts *accounts, struct ph_bytes name, bool 
                      (int)name.len, (const char *)name.ptr);
 }
 
-int ph_account_check_settled(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+int ph_account_check_settled(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
-    if (ph_account_state_get(accounts->states, PH_ACCOUNT_REMOVING, user, NULL, NULL)) {
+    if (ph_account_state_get(accounts->states, PH_ACCOUNT_REMOVING, user.text, NULL, NULL)) {
+        const struct ph_bytes name = ph_user_name(accounts, user);
         return ph_fail(err, PH_EBUSY,
                        "the user is being removed; if that was interrupted, run `posthouse user remove %.*s`",
-                       (int)user.len, (const char *)user.ptr);
+                       (int)name.len, (const char *)name.ptr);
     }
-    PH_TRY(ph_account_check_not_moving(accounts->states, user, err));
-    return ph_unclaimed_check(accounts, user, false, err);
+    return ph_unclaimed_check(accounts, user, err);
 }

@@ -11,12 +11,13 @@
 
 #define KEY PH_BYTES("/time")
 
-static struct ph_bytes owner_of(const struct ph_granted *granted, struct ph_arena *arena)
+static struct ph_id owner_of(const struct ph_granted *granted, struct ph_arena *arena)
 {
     const char *text =
         ph_arena_printf(arena, "%s\n%s\n%s", ph_record_kind(granted->kind)->name,
                         ph_arena_strdup(arena, granted->subject), ph_arena_strdup(arena, granted->key));
-    return ph_bytes_str(ph_arena_printf(arena, "%016" PRIx64, (uint64_t)XXH3_64bits(text, strlen(text))));
+    return ph_id_stored(
+        ph_bytes_str(ph_arena_printf(arena, "%016" PRIx64, (uint64_t)XXH3_64bits(text, strlen(text)))));
 }
 
 int ph_withdrawn_note(struct ph_accounts *accounts, const struct ph_granted *granted, struct ph_error *err)

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains and users. */
+#include "account/ids.h"
 #include "account/listing.h"
 #include "account/user_name.h"
 #include "api/api-private.h"
 #include "api/search.h"
+#include "base/local.h"
 
 /* ---- Domains ---- */
 
@@ -47,7 +49,8 @@ enum { SEARCH_BATCH = 64 }; /* users whose display names are read in one round t
 
 struct user_search {
     struct ph_arena arena; /* of one batch */
-    struct ph_bytes users[SEARCH_BATCH];
+    struct ph_bytes addresses[SEARCH_BATCH];
+    struct ph_id users[SEARCH_BATCH];
     size_t count;
     json_t *found;
     uint64_t offset;
@@ -61,7 +64,7 @@ static int search_batch(struct ph_api_call *call, struct user_search *search)
     const int result = ph_user_display_names(call->api->admin->accounts, search->users, search->count,
                                              &search->arena, names, call->err);
     for (size_t i = 0; result == PH_OK && i < search->count; i++) {
-        const struct ph_bytes user = search->users[i];
+        const struct ph_bytes user = search->addresses[i];
         if (ph_api_matches(call, user) || ph_api_matches(call, names[i])) {
             json_array_append_new(search->found,
                                   json_pack("{s:s%}", "username", (const char *)user.ptr, user.len));
@@ -79,8 +82,10 @@ static int search_user(struct ph_api_call *call, const json_t *item, void *ctx)
 {
     struct user_search *search = ctx;
     const json_t *user = json_object_get(item, "user");
-    search->users[search->count++] =
+    const struct ph_bytes address =
         ph_arena_bytes(&search->arena, ph_bytes_of(json_string_value(user), json_string_length(user)));
+    search->addresses[search->count] = address;
+    search->users[search->count++] = ph_user_id(call->api->admin->accounts, address);
     const int result = search->count == SEARCH_BATCH ? search_batch(call, search) : PH_OK;
     return search->is_full ? PH_ELIMIT : result;
 }
@@ -115,17 +120,17 @@ int ph_api_users(struct ph_api_call *call)
                : ph_api_list(call, "user list", named_user);
 }
 
-static int check_user(struct ph_api_call *call)
+int ph_api_path_user(struct ph_api_call *call, struct ph_id *out_user)
 {
-    struct ph_bytes user = {0};
-    int result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
-                                   &user, call->err);
-    return result == PH_OK ? ph_user_check(call->api->admin->accounts, user, call->err) : result;
+    struct ph_accounts *accounts = call->api->admin->accounts;
+    struct ph_bytes name = {0};
+    PH_TRY(ph_user_canonical(accounts, ph_api_path_value(call, "user"), &call->arena, &name, call->err));
+    return ph_user_find(accounts, name, &call->arena, out_user, call->err);
 }
 
 int ph_api_user_get(struct ph_api_call *call)
 {
-    int result = check_user(call);
+    int result = ph_api_path_user(call, &(struct ph_id){0});
     call->response->status = PH_HTTP_OK;
     return result;
 }
@@ -146,7 +151,7 @@ int ph_api_user_put(struct ph_api_call *call)
     int result = find_password(call, &password);
     if (result == PH_OK) {
         /* The help desk may set a password, but not add a user. */
-        result = ph_api_flag(call, PH_API_FORCE) && check_user(call) == PH_OK
+        result = ph_api_flag(call, PH_API_FORCE) && ph_api_path_user(call, &(struct ph_id){0}) == PH_OK
                      ? PH_ECONFLICT
                      : ph_api_run_with(call, "user add", password);
     }

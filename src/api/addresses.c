@@ -17,7 +17,8 @@ int ph_api_mapping_add(struct ph_api_call *call)
     struct ph_bytes address;
     int result = ph_address_canonical(ph_api_path_value(call, "address"), &call->arena, &address, NULL);
     if (result == PH_OK) {
-        result = ph_user_check(call->api->admin->accounts, address, call->err);
+        result =
+            ph_user_find(call->api->admin->accounts, address, &call->arena, &(struct ph_id){0}, call->err);
     }
     if (result != PH_OK && result != PH_ENOTFOUND && result != PH_EINVALID) {
         return result;

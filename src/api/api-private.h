@@ -57,6 +57,8 @@ struct ph_api_call {
 
 /* The value of {NAME} in the path. */
 struct ph_bytes ph_api_path_value(const struct ph_api_call *call, const char *name);
+/* Finds the account that {user} in the path names. */
+int ph_api_path_user(struct ph_api_call *call, struct ph_id *out_user) PH_MUST_USE;
 /* Whether a "flag" stands there, and not as "false". */
 bool ph_api_flag(const struct ph_api_call *call, enum ph_api_parameter parameter);
 /* All values of a "list"; NULL where there is none. The call's. */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Mailboxes of a user, and what is in them. */
-#include "account/user_name.h"
 #include "api/api-private.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
@@ -8,13 +7,9 @@
 int ph_api_mailbox_get(struct ph_api_call *call)
 {
     const struct ph_access administrator = {.is_administrator = true};
-    struct ph_bytes user = {0};
+    struct ph_id user = PH_NO_ID;
     struct ph_mailbox mailbox;
-    int result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
-                                   &user, call->err);
-    if (result == PH_OK) {
-        result = ph_user_check(call->api->admin->accounts, user, call->err);
-    }
+    int result = ph_api_path_user(call, &user);
     if (result == PH_OK) {
         struct ph_mailboxes *mailboxes = call->api->admin->mailboxes;
         struct ph_bytes name = ph_mailbox_name_stored(ph_api_path_value(call, "mailbox"),
@@ -33,12 +28,8 @@ static int change_mailbox(struct ph_api_call *call, const char *operation, int h
     }
     /* Not there may be the mailbox, or the user. */
     *call->err = (struct ph_error){0};
-    struct ph_bytes user = {0};
-    result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
-                               &user, call->err);
-    if (result == PH_OK) {
-        result = ph_user_check(call->api->admin->accounts, user, call->err);
-    }
+    struct ph_id user = PH_NO_ID;
+    result = ph_api_path_user(call, &user);
     return result == PH_OK ? ph_api_no_content(call) : result;
 }
 

@@ -80,7 +80,7 @@ int ph_api_mapping_put(struct ph_api_call *call)
     if (result != PH_OK) {
         return result;
     }
-    result = ph_user_check(call->api->admin->accounts, source, call->err);
+    result = ph_user_find(call->api->admin->accounts, source, &call->arena, &(struct ph_id){0}, call->err);
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return result;
     }

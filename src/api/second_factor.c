@@ -48,9 +48,9 @@ static json_t *new_setup(const struct ph_page_call *call)
     struct ph_buf uri = PH_BUF(SIZE_MAX);
     ph_totp_random(secret, PH_TOTP_SECRET_CHARS);
     ph_buf_str(&uri, "otpauth://totp/");
-    put_escaped(&uri, call->session->user);
+    put_escaped(&uri, ph_page_user_name(call));
     ph_buf_printf(&uri, "?secret=%s&issuer=", secret);
-    put_escaped(&uri, ph_grant_domain_of(call->session->user));
+    put_escaped(&uri, ph_grant_domain_of(ph_page_user_name(call)));
     const char *text = ph_buf_cstr(&uri);
     json_t *setup =
         json_pack("{s:s, s:s, s:o}", "secret", secret, "uri", text, "qr", qr_code_of(text, call->arena));
@@ -80,13 +80,14 @@ int ph_page_second_factor(const struct ph_page_call *call)
 static void audit(const struct ph_page_call *call, const char *operation, int result)
 {
     const bool is_console = call->page == PH_WEB_CONSOLE;
-    const char *user = ph_arena_strdup(call->arena, call->session->user);
+    const char *user = ph_arena_strdup(call->arena, ph_page_user_name(call));
     const struct ph_by by = {.protocol = is_console ? "api" : PH_WEB_PROTOCOL, .peer = &call->request->peer};
     json_auto_t *arguments = json_pack("{s:s}", "user", user);
     const struct ph_admin_request request = {
         .operation = operation,
         .arguments = arguments,
         .by = &by,
+        .account = {ph_bytes_str(user), call->session->user},
         .actor = ph_arena_printf(call->arena, "%s:%s", is_console ? "admin" : "user", user)};
     ph_audit_record(call->admin, &request, PH_AUDIT_CHANGE, result);
 }

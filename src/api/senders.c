@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The addresses that a user may send from. Catch-alls, subaddresses and alias domains are allowed too, but not listed. */
-#include "account/user_name.h"
+#include "account/ids.h"
 #include "api/api-private.h"
 #include "base/local.h"
 #include "delivery/intake/sender.h"
@@ -24,7 +24,7 @@ static int index_alias(struct ph_api_call *call, const json_t *item, void *ctx)
 }
 
 /* Appends to ALLOWED those of ALIASES that submission accepts from USER, unless they are in SEEN. */
-static int add_allowed(struct ph_api_call *call, struct ph_bytes user, const json_t *aliases, json_t *seen,
+static int add_allowed(struct ph_api_call *call, struct ph_id user, const json_t *aliases, json_t *seen,
                        json_t *allowed)
 {
     for (size_t i = 0; i < json_array_size(aliases); i++) {
@@ -48,7 +48,7 @@ static int add_allowed(struct ph_api_call *call, struct ph_bytes user, const jso
 }
 
 struct grants {
-    struct ph_bytes user;
+    struct ph_id user;
     json_t *allowed;
     const char *previous; /* the items are sorted by address */
 };
@@ -80,11 +80,9 @@ static int add_granted(struct ph_api_call *call, const json_t *item, void *ctx)
 
 int ph_api_user_from_addresses(struct ph_api_call *call)
 {
-    struct ph_bytes user = {0};
-    PH_TRY(ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena, &user,
-                             call->err));
-    PH_TRY(ph_user_check(call->api->admin->accounts, user, call->err));
-    const char *name = ph_arena_strdup(&call->arena, user);
+    struct ph_id user = {0};
+    PH_TRY(ph_api_path_user(call, &user));
+    const char *name = ph_arena_strdup(&call->arena, ph_user_name(call->api->admin->accounts, user));
     json_auto_t *by_target = json_object();
     json_auto_t *seen = json_pack("{s:n}", name);
     json_auto_t *allowed = json_pack("[s]", name);

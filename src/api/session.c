@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sessions of named administrators, on top of api/sign_in.h. */
+#include "account/ids.h"
 #include "api/api-private.h"
 #include "api/sso.h"
 #include "auth/roles.h"
@@ -20,12 +21,15 @@ struct ph_page_call ph_api_page_call(struct ph_api_call *call, json_t *answer)
 
 static const char *actor_of(struct ph_api_call *call)
 {
-    return ph_arena_printf(&call->arena, "admin:%s", ph_arena_strdup(&call->arena, call->session.user));
+    return ph_arena_printf(
+        &call->arena, "admin:%s",
+        ph_arena_strdup(&call->arena, ph_user_name(call->api->admin->accounts, call->session.user)));
 }
 
 static bool lacks_second_factor(const struct ph_api_call *call)
 {
-    return call->api->requires_second_factor && call->session.user.len > 0 && call->session.via.len == 0;
+    return call->api->requires_second_factor && ph_id_is_set(call->session.user) &&
+           call->session.via.len == 0;
 }
 
 int ph_api_authenticate_session(struct ph_api_call *call, struct ph_bytes token)

@@ -2,11 +2,11 @@
 /* Every password check is an ordinary login, with its throttling. */
 #include "api/sign_in.h"
 
-#include "account/directory/directory.h"
 #include "account/user_name.h"
 #include "auth/access.h"
 #include "auth/conn_login.h"
 #include "auth/credential/second_factor.h"
+#include "auth/delegated.h"
 #include "base/local.h"
 #include "base/wait.h"
 
@@ -17,6 +17,11 @@ int ph_page_text(const struct ph_page_call *call, const char *name, struct ph_by
     return value == NULL || json_is_null(value) || json_is_string(value)
                ? PH_OK
                : ph_fail(call->err, PH_EINVALID, "%s: expected a string", name);
+}
+
+struct ph_bytes ph_page_user_name(const struct ph_page_call *call)
+{
+    return ph_user_name(call->admin->accounts, call->session->user);
 }
 
 /* Behind a proxy that does not name the client, one user's failures must not count against all. */
@@ -36,7 +41,7 @@ static int check_writable(const struct ph_page_call *call)
                : PH_OK;
 }
 
-static int check_access(const struct ph_page_call *call, struct ph_bytes user)
+static int check_access(const struct ph_page_call *call, struct ph_id user)
 {
     return ph_access_check(call->admin->accounts, user, ph_web_protocol(call->page), ph_page_peer(call),
                            call->err);
@@ -54,7 +59,7 @@ static int store_session(const struct ph_page_call *call, struct ph_bytes via)
     return PH_OK;
 }
 
-int ph_page_begin_session(const struct ph_page_call *call, struct ph_bytes user, struct ph_bytes via)
+int ph_page_begin_session(const struct ph_page_call *call, struct ph_id user, struct ph_bytes via)
 {
     call->session->user = user;
     PH_TRY(check_writable(call));
@@ -67,20 +72,14 @@ int ph_page_authenticate(const struct ph_page_call *call, struct ph_bytes token)
 {
     const struct ph_admin *admin = call->admin;
     struct ph_web_session *session = call->session;
-    struct ph_bytes user = {0};
     int result = ph_web_token_page(token) == call->page
                      ? ph_web_session_find(admin->db, admin->clock, token, call->arena, session, call->err)
                      : ph_fail(call->err, PH_EDENIED, "the session is of another page");
-    result = result == PH_OK
-                 ? ph_user_for_login(admin->accounts, session->user, call->arena, &user, call->err)
-                 : result;
-    result = result == PH_OK ? check_access(call, user) : result;
-    if (result == PH_ENOTFOUND || (result == PH_OK && !ph_bytes_eq(user, session->user))) {
-        return ph_fail(call->err, PH_EDENIED, "the user was removed or renamed");
-    }
+    result = result == PH_OK ? ph_auth_check_account(admin->auth, session->user, call->err) : result;
+    result = result == PH_OK ? check_access(call, session->user) : result;
     /* A server that did not know of the second factor may have begun the session. */
     if (result == PH_OK && session->via.len == 0 &&
-        ph_second_factor_of(admin->accounts, user) != PH_SECOND_FACTOR_NONE) {
+        ph_second_factor_of(admin->accounts, session->user) != PH_SECOND_FACTOR_NONE) {
         return ph_fail(call->err, PH_EDENIED, "the session began without the second factor");
     }
     return result;
@@ -95,11 +94,11 @@ int ph_page_sign_out(const struct ph_page_call *call)
 /* ---- The password ---- */
 
 struct attempt {
-    struct ph_bytes name;
+    struct ph_bytes name; /* empty with a user: its address */
     struct ph_bytes password;
     const struct ph_bytes *code; /* NULL: the password is enough */
     const char *wrong;           /* the text for any refused credentials */
-    struct ph_bytes user;        /* set by the check, like the next */
+    struct ph_id user;           /* the only account that may pass, if it is set; a success sets it */
     bool has_used_code;
 };
 
@@ -114,7 +113,7 @@ void ph_page_log_login(const struct ph_page_call *call, const struct ph_login *l
     ph_log_begin(&line, call->admin->log, PH_LOG_INFO, "login");
     ph_log_str(&line, "protocol", ph_web_protocol(call->page));
     ph_log_str(&line, "remote", peer);
-    ph_log_bytes(&line, "user", ph_bytes_first(ph_login_user(login), PH_LOGIN_LOGGED_USER_MAX));
+    ph_log_bytes(&line, "user", ph_bytes_first(ph_login_name(login), PH_LOGIN_LOGGED_USER_MAX));
     ph_log_str(&line, "result", result == PH_OK ? "ok" : failure);
     if (result != PH_OK) {
         ph_log_str(&line, "reason", ph_login_error(login)->text);
@@ -156,20 +155,27 @@ static int check(const struct ph_page_call *call, struct attempt *attempt)
     if (attempt->code != NULL) {
         ph_login_expect_code(login, *attempt->code);
     }
-    ph_login_password(login, attempt->name, attempt->password, ph_wait_wake, &wait);
+    const bool is_named = attempt->name.len > 0 || !ph_id_is_set(attempt->user);
+    ph_login_password(login, is_named ? attempt->name : ph_user_name(call->admin->accounts, attempt->user),
+                      attempt->password, ph_wait_wake, &wait);
     (void)ph_wait_end(&wait);
     result = ph_login_state(login) == PH_LOGIN_OK ? PH_OK : ph_login_error(login)->code;
     ph_page_log_login(call, login, result);
-    attempt->user = ph_arena_bytes(call->arena, ph_login_user(login));
     attempt->has_used_code = ph_login_code(login) == PH_LOGIN_CODE_ACCEPTED;
-    result = result == PH_OK ? PH_OK : explain(call, login, attempt->wrong);
+    if (result != PH_OK) {
+        result = explain(call, login, attempt->wrong);
+    } else if (!ph_id_is_set(attempt->user)) {
+        attempt->user = ph_id_copy(call->arena, ph_login_user(login));
+    } else if (!ph_id_eq(attempt->user, ph_login_user(login))) {
+        result = ph_fail(call->err, PH_EDENIED, "%s", attempt->wrong);
+    }
     ph_login_free(&login);
     return result;
 }
 
 int ph_page_check_password(const struct ph_page_call *call, struct ph_bytes password, const char *wrong)
 {
-    return check(call, &(struct attempt){.name = call->session->user, .password = password, .wrong = wrong});
+    return check(call, &(struct attempt){.user = call->session->user, .password = password, .wrong = wrong});
 }
 
 /* Reads the stamp of the user that NAME most likely stands for. Any failure leaves zeros. */
@@ -177,10 +183,15 @@ static struct ph_password_stamp guess_stamp(const struct ph_page_call *call, str
 {
     struct ph_password_stamp stamp = {0};
     struct ph_error ignored = {0};
-    struct ph_bytes user = ph_user_address(call->admin->accounts, name, call->arena);
+    struct ph_accounts *accounts = call->admin->accounts;
+    const char *domain = ph_accounts_options(accounts)->default_domain;
+    if (ph_bytes_find(name, '@') == name.len && ph_bytes_str(domain).len > 0) {
+        name =
+            ph_bytes_str(ph_arena_printf(call->arena, "%s@%s", ph_arena_strdup(call->arena, name), domain));
+    }
     const bool is_known =
-        ph_user_canonical(call->admin->accounts, user, call->arena, &user, &ignored) == PH_OK &&
-        ph_password_stamp_get(call->admin->db, user, &stamp, &ignored) == PH_OK;
+        ph_user_canonical(accounts, name, call->arena, &name, &ignored) == PH_OK &&
+        ph_password_stamp_get(call->admin->db, ph_user_id(accounts, name), &stamp, &ignored) == PH_OK;
     return is_known ? stamp : (struct ph_password_stamp){0};
 }
 

@@ -25,15 +25,17 @@ struct ph_page_call {
     struct ph_error *err;
 };
 
+/* Returns the present address of the session's user. */
+struct ph_bytes ph_page_user_name(const struct ph_page_call *call);
 /* Returns the address that throttling and login limits apply to. */
 const struct ph_address *ph_page_peer(const struct ph_page_call *call);
 /* Reads the string NAME of the body. Missing and null count as empty. The text is NUL-terminated. */
 int ph_page_text(const struct ph_page_call *call, const char *name, struct ph_bytes *out_text) PH_MUST_USE;
 
-/* Starts a session for USER (canonical), whom the caller has verified, and puts its "token" into the answer. VIA is as in struct
+/* Starts a session for USER, whom the caller has verified, and puts its "token" into the answer. VIA is as in struct
  * ph_web_session. Returns PH_EDENIED if the user may not use the page: suspended, outside the login limits, or, on the console,
  * without a role. */
-int ph_page_begin_session(const struct ph_page_call *call, struct ph_bytes user,
+int ph_page_begin_session(const struct ph_page_call *call, struct ph_id user,
                           struct ph_bytes via) PH_MUST_USE;
 /* Sets the call's session from TOKEN. Returns PH_EDENIED if there is none, or if its user may no longer use the page. */
 int ph_page_authenticate(const struct ph_page_call *call, struct ph_bytes token) PH_MUST_USE;

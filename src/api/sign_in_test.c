@@ -14,7 +14,7 @@ static bool needs_https(const char *peer, bool has_tls)
 {
     struct ph_admin admin = {.is_mirror = true};
     struct ph_http_request request = {.has_tls = has_tls};
-    struct ph_web_session session = {.user = PH_BYTES("ann@example.org")};
+    struct ph_web_session session = {.user = ph_id_stored(PH_BYTES("ann@example.org"))};
     struct ph_error err = {0};
     const struct ph_page_call call = {
         .admin = &admin, .request = &request, .page = PH_WEB_CONSOLE, .session = &session, .err = &err};

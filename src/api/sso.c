@@ -72,7 +72,7 @@ int ph_page_sso_finish(const struct ph_page_call *call)
     (void)ph_wait_end(&wait);
     result = ph_login_state(login) == PH_LOGIN_OK ? PH_OK : ph_login_error(login)->code;
     ph_page_log_login(call, login, result);
-    const struct ph_bytes user = ph_arena_bytes(call->arena, ph_login_user(login));
+    const struct ph_id user = ph_id_copy(call->arena, ph_login_user(login));
     ph_login_free(&login);
     return result == PH_OK ? ph_page_begin_session(call, user, PH_BYTES(PH_CREDENTIAL_OIDC))
                            : explain(call, result);

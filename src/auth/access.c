@@ -8,32 +8,42 @@
 #include "auth/roles.h"
 #include "base/local.h"
 
-enum { LIST_BYTES_MAX = 4096 };
+enum { LIST_BYTES_MAX = 4096, CLOCK_ERROR_MS = 5 * 60 * 1000 };
 
-int ph_access_end_sessions(struct ph_auth *auth, struct ph_bytes user, const char *selection,
+int ph_access_end_sessions(struct ph_auth *auth, struct ph_id user, const char *selection,
                            struct ph_error *err)
 {
     PH_LOCAL_BUF(text, SIZE_MAX);
-    ph_buf_bytes(&text, user);
+    ph_buf_bytes(&text, user.text);
     ph_buf_printf(&text, "\n%s", selection);
     ph_auth_forget(auth, user);
     return ph_account_state_announce(ph_accounts_states(auth->options.accounts), PH_ACCOUNT_END_SESSIONS,
                                      ph_buf_view(&text), err);
 }
 
-void ph_access_parse_ending(struct ph_bytes text, struct ph_bytes *out_user, struct ph_bytes *out_selection)
+void ph_access_parse_ending(struct ph_bytes text, struct ph_id *out_user, struct ph_bytes *out_selection)
 {
-    *out_user = ph_bytes_first(text, ph_bytes_find(text, '\n'));
-    *out_selection = ph_bytes_from(text, out_user->len + 1);
+    out_user->text = ph_bytes_first(text, ph_bytes_find(text, '\n'));
+    *out_selection = ph_bytes_from(text, out_user->text.len + 1);
+}
+
+/* Times matter only in a keyspace shared with James. A removal that is dated in the future says nothing about them. */
+bool ph_credential_survives(struct ph_accounts *accounts, struct ph_id user, int64_t created_ms)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    if (ph_address_row(states, ph_id_address(states, user)).since_us > ph_account_states_now_us(states)) {
+        return ph_id_is_current(states, user);
+    }
+    return ph_id_survives(states, user, (uint64_t)(created_ms + CLOCK_ERROR_MS) * 1000);
 }
 
 /* ---- Limits; the state has one line for each list ---- */
 
-struct ph_login_limits ph_access_limits(struct ph_accounts *accounts, struct ph_bytes user,
+struct ph_login_limits ph_access_limits(struct ph_accounts *accounts, struct ph_id user,
                                         struct ph_arena *arena)
 {
     struct ph_bytes text = PH_BYTES("");
-    (void)ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user, arena, &text);
+    (void)ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user.text, arena, &text);
     const size_t end = ph_bytes_find(text, '\n');
     return (struct ph_login_limits){ph_bytes_first(text, end), ph_bytes_from(text, end + 1)};
 }
@@ -90,7 +100,7 @@ int ph_access_parse_limits(struct ph_login_limits *limits, struct ph_arena *aren
     return result;
 }
 
-int ph_access_set_limits(struct ph_accounts *accounts, struct ph_bytes user,
+int ph_access_set_limits(struct ph_accounts *accounts, struct ph_id user,
                          const struct ph_login_limits *limits, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
@@ -100,8 +110,9 @@ int ph_access_set_limits(struct ph_accounts *accounts, struct ph_bytes user,
     const struct ph_bytes text =
         ph_bytes_str(ph_arena_printf(&arena, "%s\n%s", ph_arena_strdup(&arena, parsed.protocols),
                                      ph_arena_strdup(&arena, parsed.networks)));
-    if (text.len > 1 || ph_account_state_get(states, PH_ACCOUNT_LIMITS, user, NULL, NULL)) {
-        return ph_account_state_set(states, PH_ACCOUNT_LIMITS, user, text.len > 1 ? text : PH_BYTES(""), err);
+    if (text.len > 1 || ph_account_state_get(states, PH_ACCOUNT_LIMITS, user.text, NULL, NULL)) {
+        return ph_account_state_set(states, PH_ACCOUNT_LIMITS, user.text, text.len > 1 ? text : PH_BYTES(""),
+                                    err);
     }
     return PH_OK;
 }
@@ -119,7 +130,7 @@ static bool is_in_networks(struct ph_bytes networks, const struct ph_address *pe
     return false;
 }
 
-static int check_role(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+static int check_role(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_role role;
@@ -127,15 +138,18 @@ static int check_role(struct ph_accounts *accounts, struct ph_bytes user, struct
     return has_role ? PH_OK : ph_fail(err, PH_EDENIED, "the user is not an administrator");
 }
 
-int ph_access_check(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
+int ph_access_check(struct ph_accounts *accounts, struct ph_id user, const char *protocol,
                     const struct ph_address *peer, struct ph_error *err)
 {
+    if (!ph_user_is_current(accounts, user)) {
+        return ph_fail(err, PH_EDENIED, "the user was removed");
+    }
     PH_TRY(ph_user_check_active(accounts, user, err));
     if (strcmp(protocol, PH_CONSOLE_PROTOCOL) == 0) {
         PH_TRY(check_role(accounts, user, err));
     }
     /* `user verify` logs in as "admin". */
-    if (!ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user, NULL, NULL) ||
+    if (!ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user.text, NULL, NULL) ||
         strcmp(protocol, "admin") == 0) {
         return PH_OK;
     }

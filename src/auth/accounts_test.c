@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "account/ids.h"
 #include "auth/password/password.h"
 #include "auth/password/user_password.h"
 #include "auth/sasl/scram.h"
@@ -53,7 +54,7 @@ static int add_user(const char *user)
 
 static int check_user(const char *user)
 {
-    return ph_user_check(accounts, ph_bytes_str(user), &f.err);
+    return ph_user_find(accounts, ph_bytes_str(user), &f.arena, &(struct ph_id){0}, &f.err);
 }
 
 static int add_mapping(enum ph_mapping_type type, const char *source, const char *target)
@@ -73,6 +74,11 @@ static int put_name(struct ph_bytes name, void *ctx)
     ph_buf_bytes(ctx, name);
     ph_buf_byte(ctx, ' ');
     return 0;
+}
+
+static int put_user(struct ph_id user, void *ctx)
+{
+    return put_name(ph_user_name(accounts, user), ctx);
 }
 
 static int put_mapping(const struct ph_mapping *mapping, void *ctx)
@@ -95,7 +101,7 @@ static void assert_mappings(const char *source, const char *want)
 static void assert_users(const char *domain, const char *want)
 {
     struct ph_buf text = PH_BUF(1000);
-    assert_int_equal(ph_user_list(accounts, ph_bytes_str(domain), put_name, &text, &f.err), PH_OK);
+    assert_int_equal(ph_user_list(accounts, ph_bytes_str(domain), put_user, &text, &f.err), PH_OK);
     assert_string_equal(ph_buf_cstr(&text), want);
     ph_buf_fini(&text);
 }
@@ -119,7 +125,7 @@ static void domains(void **state)
 
     assert_int_equal(add_user("a@example.org"), PH_OK);
     assert_int_equal(ph_domain_remove(accounts, PH_BYTES("example.org"), &f.err), PH_EBUSY);
-    assert_int_equal(ph_user_remove(accounts, PH_BYTES("a@example.org"), &f.err), PH_OK);
+    assert_int_equal(ph_user_remove(accounts, ph_id_stored(PH_BYTES("a@example.org")), &f.err), PH_OK);
     assert_int_equal(ph_domain_remove(accounts, PH_BYTES("Example.org"), &f.err), PH_OK);
     assert_int_equal(ph_domain_remove(accounts, PH_BYTES("example.org"), &f.err), PH_ENOTFOUND);
     assert_int_equal(ph_domain_check(accounts, PH_BYTES("example.org"), &f.err), PH_ENOTFOUND);
@@ -150,8 +156,8 @@ static void users(void **state)
     assert_int_equal(ph_user_add(accounts, PH_BYTES("d@example.org"), PH_BYTES("a\nb"), &f.err), PH_EINVALID);
     assert_int_equal(check_user("d@example.org"), PH_ENOTFOUND);
 
-    assert_int_equal(ph_user_remove(accounts, PH_BYTES("A@example.org"), &f.err), PH_OK);
-    assert_int_equal(ph_user_remove(accounts, PH_BYTES("a@example.org"), &f.err), PH_ENOTFOUND);
+    assert_int_equal(ph_user_remove(accounts, ph_id_stored(PH_BYTES("a@example.org")), &f.err), PH_OK);
+    assert_int_equal(ph_user_remove(accounts, ph_id_stored(PH_BYTES("a@example.org")), &f.err), PH_ENOTFOUND);
     assert_int_equal(check_user("a@example.org"), PH_ENOTFOUND);
 }
 
@@ -162,15 +168,20 @@ static void a_password_makes_a_hash_and_scram_keys(void **state)
     struct ph_scram_keys keys;
     assert_int_equal(add_domain("example.org"), PH_OK);
     assert_int_equal(add_user("a@example.org"), PH_OK);
-    assert_int_equal(
-        ph_user_set_password(accounts, PH_BYTES("A@example.org"), PH_BYTES("pa\u0308ss"), &f.err), PH_OK);
-    assert_int_equal(ph_user_set_password(accounts, PH_BYTES("b@example.org"), PH_BYTES("x"), &f.err),
-                     PH_ENOTFOUND);
-    assert_int_equal(ph_store_user_get(f.db, PH_BYTES("a@example.org"), &f.arena, &row, &f.err), PH_OK);
-    assert_int_equal(ph_password_verify(row.alg, row.password, row.name, PH_BYTES("p\u00E4ss"), &f.err),
+    assert_int_equal(ph_user_set_password(accounts, ph_id_stored(PH_BYTES("a@example.org")),
+                                          PH_BYTES("pa\u0308ss"), &f.err),
                      PH_OK);
-    assert_int_equal(ph_password_verify(row.alg, row.password, row.name, PH_BYTES("secret"), &f.err),
-                     PH_EDENIED);
+    assert_int_equal(
+        ph_user_set_password(accounts, ph_id_stored(PH_BYTES("b@example.org")), PH_BYTES("x"), &f.err),
+        PH_ENOTFOUND);
+    assert_int_equal(ph_store_user_get(f.db, ph_id_stored(PH_BYTES("a@example.org")), &f.arena, &row, &f.err),
+                     PH_OK);
+    assert_int_equal(
+        ph_password_verify(row.alg, row.password, PH_BYTES("a@example.org"), PH_BYTES("p\u00E4ss"), &f.err),
+        PH_OK);
+    assert_int_equal(
+        ph_password_verify(row.alg, row.password, PH_BYTES("a@example.org"), PH_BYTES("secret"), &f.err),
+        PH_EDENIED);
     assert_true(row.has_scram);
     assert_true(row.scram_iterations >= PH_SCRAM_ITERATIONS_MIN);
     ph_scram_derive(PH_BYTES("p\u00E4ss"), row.scram_salt, row.scram_iterations, &keys);
@@ -207,11 +218,11 @@ static void mappings(void **state)
     assert_int_equal(remove_mapping(PH_MAPPING_ALIAS, "all@example.org", "a@example.org"), PH_ENOTFOUND);
     assert_mappings("all@example.org", "group all@example.org a@example.org; ");
     /* With a user go the mappings it is the source of, and no others. */
-    assert_int_equal(ph_user_remove(accounts, PH_BYTES("a@example.org"), &f.err), PH_OK);
+    assert_int_equal(ph_user_remove(accounts, ph_id_stored(PH_BYTES("a@example.org")), &f.err), PH_OK);
     assert_mappings("a@example.org", "");
     assert_mappings("info@example.org", "alias info@example.org a@example.org; ");
     /* With a domain go its mappings. */
-    assert_int_equal(ph_user_remove(accounts, PH_BYTES("b@example.org"), &f.err), PH_OK);
+    assert_int_equal(ph_user_remove(accounts, ph_id_stored(PH_BYTES("b@example.org")), &f.err), PH_OK);
     assert_int_equal(ph_domain_remove(accounts, PH_BYTES("example.org"), &f.err), PH_OK);
     assert_mappings("", "");
 }
@@ -297,7 +308,7 @@ static void warm_lookups_cost_no_statement(void **state)
 
     /* What changes is asked for anew, also what was not there. */
     assert_int_equal(add_user("nobody@example.org"), PH_OK);
-    assert_int_equal(ph_user_remove(accounts, PH_BYTES("a@example.org"), &f.err), PH_OK);
+    assert_int_equal(ph_user_remove(accounts, ph_id_stored(PH_BYTES("a@example.org")), &f.err), PH_OK);
     look_up_all(PH_ENOTFOUND, PH_OK);
 
     /* And everything after a while. */

@@ -37,7 +37,7 @@ struct ph_auth {
     bool has_certificate_logins;
     pthread_mutex_t code_lock; /* held while the code of a second factor is checked */
     atomic_bool is_hurried;
-    atomic_uint generations[PH_AUTH_GENERATIONS]; /* of users, by a hash of the name */
+    atomic_uint generations[PH_AUTH_GENERATIONS]; /* of users, by a hash of the id */
     atomic_uint_fast64_t unavailable_us; /* monotonic: when the store last gave a hash thread no answer */
     struct ph_bytes nobody_alg;          /* of what new passwords have */
     char nobody_alg_text[PH_JAMES_PASSWORD_ALGORITHM_MAX];
@@ -51,14 +51,14 @@ struct ph_auth_password {
     struct ph_bytes prepared; /* by SASLprep */
 };
 
-/* Whether PASSWORD is that of USER (canonical; empty for a name that cannot be one). Costs the same
+/* Whether PASSWORD is that of USER (not set for a name that cannot be one). Costs the same
  * for a user who does not exist. PH_OK, PH_EDENIED, PH_EUNAVAILABLE. Tens of milliseconds. */
-int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
+int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_id user,
                    const struct ph_auth_password *password, struct ph_error *err) PH_MUST_USE;
 
 /* The SCRAM keys of USER, or for a user without any keys that look like some and stay the same. *OUT_IS_KNOWN says
  * which. PH_OK or PH_EUNAVAILABLE. PROTOCOL, here and above, is for the log. */
-int ph_auth_scram_keys(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
+int ph_auth_scram_keys(struct ph_auth *auth, const char *protocol, struct ph_id user,
                        struct ph_scram_keys *out_keys, bool *out_is_known, struct ph_error *err) PH_MUST_USE;
 
 #endif

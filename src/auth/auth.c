@@ -11,11 +11,11 @@
 
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
-#include "account/user_name.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/james_password.h"
 #include "auth/password/user_password.h"
 #include "auth/sasl/sasl.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "store/account/directory_link.h"
@@ -142,63 +142,70 @@ unsigned ph_auth_waiting(struct ph_auth *auth)
     return ph_jobs_waiting(auth->jobs);
 }
 
-static unsigned generation_slot(struct ph_bytes user)
+static unsigned generation_slot(struct ph_id user)
 {
     unsigned hash = 2166136261U; /* FNV-1a; who collides is let in anew */
-    for (size_t i = 0; i < user.len; i++) {
-        hash = (hash ^ user.ptr[i]) * 16777619U;
+    for (size_t i = 0; i < user.text.len; i++) {
+        hash = (hash ^ user.text.ptr[i]) * 16777619U;
     }
     return hash % PH_AUTH_GENERATIONS;
 }
 
-unsigned ph_auth_generation(const struct ph_auth *auth, struct ph_bytes user)
+unsigned ph_auth_generation(const struct ph_auth *auth, struct ph_id user)
 {
     return atomic_load(&auth->generations[generation_slot(user)]);
 }
 
-static void uncache(struct ph_auth *auth, struct ph_bytes user, bool ends_logins)
+static struct ph_bytes name_of(const struct ph_auth *auth, struct ph_id user)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    if (ph_user_canonical(auth->options.accounts, user, &arena, &user, NULL) == PH_OK) {
-        ph_credential_cache_forget(auth->credentials, user);
-        if (auth->matches != NULL) {
-            ph_credential_cache_forget(auth->matches, user);
-        }
-        ph_problem_clear(auth->options.log, PH_PROBLEM_PASSWORD_HASH, ph_arena_strdup(&arena, user));
-        atomic_fetch_add(&auth->generations[generation_slot(user)], ends_logins ? 1 : 0);
-    }
-    ph_arena_fini(&arena);
+    return ph_user_name(auth->options.accounts, user);
 }
 
-void ph_auth_forget(struct ph_auth *auth, struct ph_bytes user)
+static void clear_hash_problem(const struct ph_auth *auth, struct ph_id user)
+{
+    PH_LOCAL_ARENA(arena);
+    ph_problem_clear(auth->options.log, PH_PROBLEM_PASSWORD_HASH,
+                     ph_arena_strdup(&arena, name_of(auth, user)));
+}
+
+static void uncache(struct ph_auth *auth, struct ph_id user, bool ends_logins)
+{
+    ph_credential_cache_forget(auth->credentials, user);
+    if (auth->matches != NULL) {
+        ph_credential_cache_forget(auth->matches, user);
+    }
+    clear_hash_problem(auth, user);
+    atomic_fetch_add(&auth->generations[generation_slot(user)], ends_logins ? 1 : 0);
+}
+
+void ph_auth_forget(struct ph_auth *auth, struct ph_id user)
 {
     uncache(auth, user, true);
 }
 
-void ph_auth_uncache(struct ph_auth *auth, struct ph_bytes user)
+void ph_auth_uncache(struct ph_auth *auth, struct ph_id user)
 {
     uncache(auth, user, false);
 }
 
 /* ---- What proves a user ---- */
 
-static void log_refusal(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
+static void log_refusal(struct ph_auth *auth, const char *protocol, struct ph_id user,
                         const struct ph_error *err)
 {
     struct ph_log_line line;
     ph_log_begin(&line, auth->options.log, PH_LOG_WARNING, "login-impossible");
     ph_log_str(&line, "protocol", protocol);
-    ph_log_bytes(&line, "user", user);
+    ph_log_bytes(&line, "user", name_of(auth, user));
     ph_log_error(&line, err);
     ph_log_end(&line);
 }
 
 /* An account of the directory has no hash by design, nor has one that was added without a password. */
-static void report_hash(struct ph_auth *auth, const struct ph_user_row *row, struct ph_bytes user,
+static void report_hash(struct ph_auth *auth, const struct ph_user_row *row, struct ph_id user,
                         struct ph_arena *arena)
 {
-    const char *name = ph_arena_strdup(arena, user);
+    const char *name = ph_arena_strdup(arena, name_of(auth, user));
     if (!ph_bytes_eq(row->alg, PH_DIRECTORY_ALG) && row->password.len > 0 &&
         !ph_bytes_starts(row->password, PH_BYTES(PH_FOREIGN_HASH_NONE))) {
         ph_problem_raise(
@@ -208,7 +215,7 @@ static void report_hash(struct ph_auth *auth, const struct ph_user_row *row, str
                 ph_arena_printf(arena,
                                 "%s cannot log in: the password hash is damaged, or its algorithm is unknown",
                                 name),
-                name, .domain = ph_arena_strdup(arena, ph_domain_of(user)),
+                name, .domain = ph_arena_strdup(arena, ph_domain_of(ph_bytes_str(name))),
                 .command = ph_arena_printf(arena, "posthouse user passwd %s", name)});
     }
 }
@@ -220,7 +227,7 @@ void ph_auth_set_beside(struct ph_auth *auth, const struct ph_auth_beside *besid
 
 struct row_reading {
     struct ph_auth *auth;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_arena *arena;
     struct ph_user_row *row;
     uint64_t ticket;
@@ -238,7 +245,7 @@ static int take_row(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     return PH_OK;
 }
 
-static int get_row(struct ph_auth *auth, struct ph_bytes user, struct ph_arena *arena,
+static int get_row(struct ph_auth *auth, struct ph_id user, struct ph_arena *arena,
                    struct ph_user_row *out_row, struct ph_error *err)
 {
     struct row_reading reading = {auth, user, arena, out_row, 0, PH_EUNAVAILABLE};
@@ -254,36 +261,36 @@ static int get_row(struct ph_auth *auth, struct ph_bytes user, struct ph_arena *
 }
 
 /* PH_ENOTFOUND for a user who does not exist. Whatever keeps the store from saying so is PH_EUNAVAILABLE. */
-static int read_row(struct ph_auth *auth, struct ph_bytes user, struct ph_arena *arena,
+static int read_row(struct ph_auth *auth, struct ph_id user, struct ph_arena *arena,
                     struct ph_user_row *out_row, struct ph_error *err)
 {
-    int result = user.len == 0 ? ph_fail(err, PH_ENOTFOUND, "invalid user name")
-                               : get_row(auth, user, arena, out_row, err);
+    int result = !ph_id_is_set(user) ? ph_fail(err, PH_ENOTFOUND, "invalid user name")
+                                     : get_row(auth, user, arena, out_row, err);
     return result == PH_OK || result == PH_ENOTFOUND ? result : PH_EUNAVAILABLE;
 }
 
 /* A hash in James's format is of the password as sent. If an earlier Posthouse release set it, it is of the prepared one. */
-static int verify(struct ph_bytes alg, struct ph_bytes hash, struct ph_bytes user,
+static int verify(struct ph_bytes alg, struct ph_bytes hash, struct ph_bytes address,
                   const struct ph_auth_password *password, struct ph_error *err)
 {
     if (!ph_bytes_eq(alg, ph_bytes_str(ph_password_alg))) {
-        int result = ph_password_verify(alg, hash, user, password->sent, err);
+        int result = ph_password_verify(alg, hash, address, password->sent, err);
         if (result != PH_EDENIED || password->prepared.len == 0 ||
             ph_bytes_eq(password->sent, password->prepared)) {
             return result;
         }
     }
-    int result = ph_password_verify(alg, hash, user, password->prepared, err);
+    int result = ph_password_verify(alg, hash, address, password->prepared, err);
     return result == PH_OK && password->prepared.len == 0 ? ph_fail(err, PH_EDENIED, "wrong password")
                                                           : result;
 }
 
 /* A match is bound to the stored hash. So a new password ends it even if no change reaches this server, as when James sets it. */
-static int verify_row(struct ph_auth *auth, const struct ph_user_row *row, struct ph_bytes user,
+static int verify_row(struct ph_auth *auth, const struct ph_user_row *row, struct ph_id user,
                       const struct ph_auth_password *password, struct ph_error *err)
 {
     if (auth->matches == NULL) {
-        return verify(row->alg, row->password, user, password, err);
+        return verify(row->alg, row->password, name_of(auth, user), password, err);
     }
     const uint64_t mark = ph_credential_cache_mark(auth->matches);
     struct ph_credential match;
@@ -292,7 +299,7 @@ static int verify_row(struct ph_auth *auth, const struct ph_user_row *row, struc
     ph_credential_bind(&match, row->password);
     const int result = ph_credential_cache_has(auth->matches, &match)
                            ? PH_OK
-                           : verify(row->alg, row->password, user, password, err);
+                           : verify(row->alg, row->password, name_of(auth, user), password, err);
     if (result == PH_OK) {
         ph_credential_cache_put(auth->matches, mark, &match);
     }
@@ -326,11 +333,11 @@ static void renew(struct ph_auth *auth, const char *protocol, const struct ph_us
         ph_log_error(&line, &err);
     }
     ph_log_str(&line, "protocol", protocol);
-    ph_log_bytes(&line, "user", seen->name);
+    ph_log_bytes(&line, "user", name_of(auth, seen->id));
     ph_log_end(&line);
 }
 
-int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
+int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_id user,
                    const struct ph_auth_password *password, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -344,7 +351,7 @@ int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes u
             renew(auth, protocol, &row, seen_us, password->prepared);
         }
         if (result == PH_OK) { /* the password may have been set while the server was stopped */
-            ph_problem_clear(auth->options.log, PH_PROBLEM_PASSWORD_HASH, ph_arena_strdup(&arena, user));
+            clear_hash_problem(auth, user);
         } else if (result == PH_ENOTFOUND || result == PH_ECORRUPT) {
             log_refusal(auth, protocol, user, err);
             report_hash(auth, &row, user, &arena);
@@ -362,10 +369,10 @@ int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes u
     return result;
 }
 
-static void nobody_keys(const struct ph_auth *auth, struct ph_bytes user, struct ph_scram_keys *out_keys)
+static void nobody_keys(const struct ph_auth *auth, struct ph_id user, struct ph_scram_keys *out_keys)
 {
     *out_keys = (struct ph_scram_keys){.salt_len = PH_SCRAM_SALT_BYTES, .iterations = PH_SCRAM_ITERATIONS};
-    crypto_generichash(out_keys->salt, PH_SCRAM_SALT_BYTES, user.ptr, user.len, auth->nobody_secret,
+    crypto_generichash(out_keys->salt, PH_SCRAM_SALT_BYTES, user.text.ptr, user.text.len, auth->nobody_secret,
                        sizeof auth->nobody_secret);
 }
 
@@ -384,7 +391,7 @@ static bool take_keys(const struct ph_user_row *row, struct ph_scram_keys *out_k
     return true;
 }
 
-int ph_auth_scram_keys(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
+int ph_auth_scram_keys(struct ph_auth *auth, const char *protocol, struct ph_id user,
                        struct ph_scram_keys *out_keys, bool *out_is_known, struct ph_error *err)
 {
     struct ph_arena arena;

@@ -19,6 +19,7 @@
 #define PH_AUTH_AUTH_H
 
 #include "account/accounts.h"
+#include "account/ids.h"
 #include "base/jobs.h"
 #include "net/address.h"
 
@@ -52,11 +53,11 @@ void ph_auth_hurry(struct ph_auth *auth);
 enum { PH_AUTH_BESIDE_PARAMS = 2 };
 struct ph_auth_beside {
     void *ctx;
-    /* What to read for USER (canonical), if anything; PARAMS is for its values. */
-    bool (*read)(void *ctx, struct ph_bytes user, struct ph_value params[PH_AUTH_BESIDE_PARAMS],
+    /* What to read for USER, if anything; PARAMS is for its values. */
+    bool (*read)(void *ctx, struct ph_id user, struct ph_value params[PH_AUTH_BESIDE_PARAMS],
                  struct ph_db_read *out_read, uint64_t *out_ticket);
     /* Not called if the read failed. */
-    void (*take)(void *ctx, struct ph_bytes user, struct ph_rows *rows, uint64_t ticket);
+    void (*take)(void *ctx, struct ph_id user, struct ph_rows *rows, uint64_t ticket);
 };
 /* Before the first login. */
 void ph_auth_set_beside(struct ph_auth *auth, const struct ph_auth_beside *beside);
@@ -76,7 +77,7 @@ typedef void ph_login_done(void *ctx); /* a function type, not a struct */
 
 struct ph_login *ph_login_new(struct ph_auth *auth, const struct ph_address *peer, const char *protocol);
 /* USER PASS. */
-void ph_login_password(struct ph_login *login, struct ph_bytes user, struct ph_bytes password,
+void ph_login_password(struct ph_login *login, struct ph_bytes name, struct ph_bytes password,
                        ph_login_done *done, void *ctx);
 /* INITIAL is decoded from base64 already; has_initial tells an empty one from none. */
 void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_initial,
@@ -85,8 +86,10 @@ void ph_login_sasl_step(struct ph_login *login, struct ph_bytes response, ph_log
 enum ph_login_state ph_login_state(const struct ph_login *login);
 /* Not yet base64; the login's memory. After PH_LOGIN_FAILED it is what SCRAM has to say ("e=..."), or empty, for protocols that can carry it. */
 struct ph_bytes ph_login_challenge(const struct ph_login *login);
-/* Canonical. After a failure: whom the peer claimed to be, as far as it is known; for the log. */
-struct ph_bytes ph_login_user(const struct ph_login *login);
+/* After a success: the account. The login's memory. */
+struct ph_id ph_login_user(const struct ph_login *login);
+/* The account's address. After a failure: whom the peer claimed to be, as far as it is known. For the log; the login's memory. */
+struct ph_bytes ph_login_name(const struct ph_login *login);
 /* After a success: what the user logged in with (auth/access.h); the login's memory. */
 const char *ph_login_credential(const struct ph_login *login);
 /* Reports whether the login itself may have given the user's name to the account of a directory entry. */
@@ -102,11 +105,11 @@ int ph_base64_decode(struct ph_bytes text, struct ph_buf *out) PH_MUST_USE;
 void ph_base64_encode(struct ph_bytes bytes, struct ph_buf *out);
 
 /* Called by whoever changes a password or removes a user. */
-void ph_auth_forget(struct ph_auth *auth, struct ph_bytes user);
+void ph_auth_forget(struct ph_auth *auth, struct ph_id user);
 /* Drops only the cached credentials of USER: event sources and logins in progress continue. */
-void ph_auth_uncache(struct ph_auth *auth, struct ph_bytes user);
+void ph_auth_uncache(struct ph_auth *auth, struct ph_id user);
 /* Another number behind each ph_auth_forget of USER, and now and then behind another's: for what goes on after a login, and is to end then. */
-unsigned ph_auth_generation(const struct ph_auth *auth, struct ph_bytes user);
+unsigned ph_auth_generation(const struct ph_auth *auth, struct ph_id user);
 /* How many checks wait for the hash queue now. */
 unsigned ph_auth_waiting(struct ph_auth *auth);
 

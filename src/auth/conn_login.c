@@ -87,24 +87,24 @@ const struct ph_error *ph_conn_login_admit(struct ph_conn *conn, const struct ph
 {
     static const struct ph_error too_many = {.code = PH_ELIMIT, .text = "too many connections of this user"};
     if (ph_login_may_have_renamed(login)) {
-        ph_conn_set_user(conn, NULL); /* only a later change of the name ends the session */
+        ph_conn_set_user(conn, PH_NO_ID); /* only a later change of the name ends the session */
     }
     ph_conn_set_credential(conn, ph_login_credential(login));
     return ph_conn_admit_user(conn, ph_login_user(login)) ? NULL : &too_many;
 }
 
-void ph_conn_login_ended(struct ph_conn *conn, struct ph_log_line *line, struct ph_bytes user,
+void ph_conn_login_ended(struct ph_conn *conn, struct ph_log_line *line, struct ph_bytes name,
                          const struct ph_error *failure, const char *why, uint64_t began_us)
 {
     const int result = failure == NULL ? PH_OK : failure->code;
     ph_conn_count(conn, ph_login_count(result), 1);
     ph_conn_log(conn, line, PH_LOG_INFO, "login");
-    ph_log_bytes(line, "user", ph_bytes_first(user, PH_LOGIN_LOGGED_USER_MAX));
+    ph_log_bytes(line, "user", ph_bytes_first(name, PH_LOGIN_LOGGED_USER_MAX));
     ph_log_str(line, "result", why == NULL ? ph_error_name(result) : why);
     ph_log_u64(line, "duration_us", ph_mono_us(ph_conn_clock(conn)) - began_us);
     if (failure != NULL) {
         ph_log_str(line, "reason", failure->text);
-        ph_conn_set_user(conn, NULL); /* undoes ph_conn_login_admit */
+        ph_conn_set_user(conn, PH_NO_ID); /* undoes ph_conn_login_admit */
     } else {
         ph_log_str(line, "credential", ph_conn_credential(conn));
     }

@@ -46,9 +46,9 @@ enum ph_login_answer ph_conn_login_answer(struct ph_conn *conn, struct ph_login 
  * connections. */
 const struct ph_error *ph_conn_login_admit(struct ph_conn *conn, const struct ph_login *login) PH_MUST_USE;
 
-/* Counts a finished login and begins its log line, which the caller ends. FAILURE is NULL after a success. WHY replaces the
- * error class as the line's result, unless it is NULL. */
-void ph_conn_login_ended(struct ph_conn *conn, struct ph_log_line *line, struct ph_bytes user,
+/* Counts a finished login and begins its log line, which the caller ends. NAME is ph_login_name. FAILURE is NULL after a success.
+ * WHY replaces the error class as the line's result, unless it is NULL. */
+void ph_conn_login_ended(struct ph_conn *conn, struct ph_log_line *line, struct ph_bytes name,
                          const struct ph_error *failure, const char *why, uint64_t began_us);
 
 #endif

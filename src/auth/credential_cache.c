@@ -57,21 +57,21 @@ void ph_credential_cache_free(struct ph_credential_cache **cache)
 }
 
 /* Only finds the entry; what proves the password is a hash of both. */
-static void hash_user(const struct ph_credential_cache *cache, struct ph_bytes user,
+static void hash_user(const struct ph_credential_cache *cache, struct ph_id user,
                       uint8_t out[crypto_shorthash_siphashx24_BYTES])
 {
-    crypto_shorthash_siphashx24(out, user.ptr, user.len, cache->user_key);
+    crypto_shorthash_siphashx24(out, user.text.ptr, user.text.len, cache->user_key);
 }
 
-void ph_credential_hash(const struct ph_credential_cache *cache, struct ph_bytes user,
-                        struct ph_bytes password, struct ph_credential *out_credential)
+void ph_credential_hash(const struct ph_credential_cache *cache, struct ph_id user, struct ph_bytes password,
+                        struct ph_credential *out_credential)
 {
     crypto_generichash_state state;
-    uint64_t len = user.len; /* tells "ab" "c" from "a" "bc" */
+    uint64_t len = user.text.len; /* tells "ab" "c" from "a" "bc" */
     hash_user(cache, user, out_credential->user);
     crypto_generichash_init(&state, cache->key, sizeof cache->key, sizeof out_credential->proof);
     crypto_generichash_update(&state, (const uint8_t *)&len, sizeof len);
-    crypto_generichash_update(&state, user.ptr, user.len);
+    crypto_generichash_update(&state, user.text.ptr, user.text.len);
     crypto_generichash_update(&state, password.ptr, password.len);
     crypto_generichash_final(&state, out_credential->proof, sizeof out_credential->proof);
     ph_wipe(&state, sizeof state);
@@ -129,7 +129,7 @@ void ph_credential_cache_put(struct ph_credential_cache *cache, uint64_t mark,
     pthread_mutex_unlock(&cache->lock);
 }
 
-void ph_credential_cache_forget(struct ph_credential_cache *cache, struct ph_bytes user)
+void ph_credential_cache_forget(struct ph_credential_cache *cache, struct ph_id user)
 {
     uint8_t id[16];
     hash_user(cache, user, id);

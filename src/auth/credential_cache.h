@@ -14,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/id.h"
 
 struct ph_credential_cache;
 
@@ -27,9 +28,9 @@ struct ph_credential_cache *ph_credential_cache_new(const struct ph_clock *clock
                                                     unsigned entries_max, unsigned seconds);
 void ph_credential_cache_free(struct ph_credential_cache **cache);
 
-/* USER canonical, PASSWORD prepared. */
-void ph_credential_hash(const struct ph_credential_cache *cache, struct ph_bytes user,
-                        struct ph_bytes password, struct ph_credential *out_credential);
+/* PASSWORD is prepared. */
+void ph_credential_hash(const struct ph_credential_cache *cache, struct ph_id user, struct ph_bytes password,
+                        struct ph_credential *out_credential);
 /* Ties CREDENTIAL to ID, unless that is empty: to a directory entry or a stored hash, so that it is not valid for a later one. */
 void ph_credential_bind(struct ph_credential *credential, struct ph_bytes id);
 
@@ -37,6 +38,6 @@ bool ph_credential_cache_has(struct ph_credential_cache *cache, const struct ph_
 uint64_t ph_credential_cache_mark(struct ph_credential_cache *cache);
 void ph_credential_cache_put(struct ph_credential_cache *cache, uint64_t mark,
                              const struct ph_credential *credential);
-void ph_credential_cache_forget(struct ph_credential_cache *cache, struct ph_bytes user);
+void ph_credential_cache_forget(struct ph_credential_cache *cache, struct ph_id user);
 
 #endif

@@ -32,7 +32,7 @@ static int tear_down(void **state)
 static struct ph_credential credential(const char *user, const char *password)
 {
     struct ph_credential made;
-    ph_credential_hash(cache, ph_bytes_str(user), ph_bytes_str(password), &made);
+    ph_credential_hash(cache, ph_id_stored(ph_bytes_str(user)), ph_bytes_str(password), &made);
     return made;
 }
 
@@ -77,7 +77,7 @@ static void a_user_is_forgotten(void **state)
     (void)state;
     put("alice", "secret");
     put("bob", "secret");
-    ph_credential_cache_forget(cache, PH_BYTES("alice"));
+    ph_credential_cache_forget(cache, ph_id_stored(PH_BYTES("alice")));
     assert_false(has("alice", "secret"));
     assert_true(has("bob", "secret"));
 }
@@ -87,7 +87,7 @@ static void what_was_verified_before_a_change_is_not_kept(void **state)
     (void)state;
     struct ph_credential made = credential("alice", "secret");
     uint64_t mark = ph_credential_cache_mark(cache);
-    ph_credential_cache_forget(cache, PH_BYTES("alice"));
+    ph_credential_cache_forget(cache, ph_id_stored(PH_BYTES("alice")));
     ph_credential_cache_put(cache, mark, &made);
     assert_false(has("alice", "secret"));
 }
@@ -128,7 +128,7 @@ static void two_processes_hash_differently(void **state)
     struct ph_credential one = credential("alice", "secret");
     struct ph_credential_cache *other = ph_credential_cache_new(&clock_now, &ph_rand_system, 64, 10);
     struct ph_credential two;
-    ph_credential_hash(other, PH_BYTES("alice"), PH_BYTES("secret"), &two);
+    ph_credential_hash(other, ph_id_stored(PH_BYTES("alice")), PH_BYTES("secret"), &two);
     assert_memory_not_equal(one.user, two.user, sizeof one.user);
     assert_memory_not_equal(one.proof, two.proof, sizeof one.proof);
     ph_credential_cache_free(&other);
@@ -144,7 +144,7 @@ static void *hammer(void *arg)
             put(user, "secret");
         }
         if (i % 5 == 0) {
-            ph_credential_cache_forget(cache, ph_bytes_str(user));
+            ph_credential_cache_forget(cache, ph_id_stored(ph_bytes_str(user)));
         }
     }
     return NULL;

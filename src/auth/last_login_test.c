@@ -6,13 +6,12 @@
 
 #include <cmocka.h>
 
-#include "account/identity.h"
 #include "account/last_login.h"
 #include "auth/test_logins.h"
 #include "store/mailbox/annotation.h"
 
 enum { MINUTE = 60, HOUR = 3600, DAY = 86400 };
-#define ALICE PH_BYTES("alice@example.org")
+#define ALICE ph_id_stored(PH_BYTES("alice@example.org"))
 
 static struct ph_test_logins t;
 static struct ph_login_list list;
@@ -195,7 +194,7 @@ static int count_lines(const struct ph_annotation *row, void *ctx)
 
 static void assert_lines_after_expiry(size_t expected)
 {
-    const struct ph_uuid id = ph_identity_id(ALICE);
+    const struct ph_uuid id = ph_id_uuid(ALICE);
     size_t lines = 0;
     assert_int_equal(ph_last_logins_expire(t.accounts, &t.store.err), PH_OK);
     assert_int_equal(

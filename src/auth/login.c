@@ -60,7 +60,8 @@ struct ph_login {
     bool is_pending; /* a step is being worked on */
     struct ph_error error;
     struct ph_arena arena;
-    struct ph_bytes user;           /* canonical; what the peer claimed, where that cannot be a name */
+    struct ph_id user;              /* what the name stood for when it was given */
+    struct ph_bytes name;           /* canonical; what the peer claimed, where that cannot be a name */
     struct ph_bytes other_user;     /* whom the user asks to log in as, or empty */
     bool is_name;                   /* it can be one */
     struct ph_buf password;         /* as sent; empty if it cannot be one */
@@ -143,9 +144,14 @@ struct ph_bytes ph_login_challenge(const struct ph_login *login)
     return login->sasl.challenge;
 }
 
-struct ph_bytes ph_login_user(const struct ph_login *login)
+struct ph_id ph_login_user(const struct ph_login *login)
 {
     return login->user;
+}
+
+struct ph_bytes ph_login_name(const struct ph_login *login)
+{
+    return login->name;
 }
 
 bool ph_login_may_have_renamed(const struct ph_login *login)
@@ -181,6 +187,12 @@ static const char *password_refusal(const struct ph_login *login)
                : NULL;
 }
 
+static void set_user(struct ph_login *login, struct ph_id user)
+{
+    login->user = user;
+    login->name = ph_user_name(login->auth->options.accounts, user);
+}
+
 /* Queues the login's job for the turn of its address and of the name that it claims. */
 static int queue_job(struct ph_login *login, struct ph_jobs *jobs)
 {
@@ -214,11 +226,12 @@ static void hand_back(struct ph_login *login)
 static void become_other_user(struct ph_job *job)
 {
     struct ph_login *login = (struct ph_login *)((char *)job - offsetof(struct ph_login, job));
-    struct ph_support_login support = {login->other_user, login->user, login->protocol, &login->peer};
-    if (ph_auth_admit_support(login->auth, &support, &login->arena, &login->error) == PH_OK) {
+    struct ph_support_login support = {PH_NO_ID, login->user, login->protocol, &login->peer};
+    if (ph_auth_admit_support(login->auth, login->other_user, &support, &login->arena, &login->error) ==
+        PH_OK) {
         login->credential_name = ph_arena_printf(&login->arena, PH_CREDENTIAL_SUPPORT "%s",
-                                                 ph_arena_strdup(&login->arena, login->user));
-        login->user = support.user;
+                                                 ph_arena_strdup(&login->arena, login->name));
+        set_user(login, support.user);
         ph_last_login_note(login->auth->options.accounts, login->user, login->protocol, &login->peer,
                            login->credential_name);
     } else {
@@ -316,11 +329,11 @@ static int complete_name(struct ph_login *login)
 {
     struct ph_bytes user;
     struct ph_error err = {0};
-    int result = ph_user_of_login(login->auth->options.accounts, login->user, &login->arena, &user, &err);
+    int result = ph_user_of_login(login->auth->options.accounts, login->name, &login->arena, &user, &err);
     login->is_name = result == PH_OK;
     if (result == PH_OK) {
-        login->user = user;
-        ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
+        login->name = user;
+        ph_throttle_attempt(login->auth->throttle, &login->peer, login->name, &login->attempt);
         return ask_throttle(login);
     }
     if (result == PH_ENOTFOUND) {
@@ -333,16 +346,16 @@ static int complete_name(struct ph_login *login)
 static int respell_name(struct ph_login *login)
 {
     struct ph_error err = {0};
-    const struct ph_bytes given = login->user;
-    if (ph_address_respell(login->auth->options.accounts, &login->user, &login->arena, &err) != PH_OK ||
-        ph_user_follow_login(login->auth->options.accounts, &login->user, &login->arena, &err) != PH_OK) {
+    const struct ph_bytes given = login->name;
+    if (ph_address_respell(login->auth->options.accounts, &login->name, &login->arena, &err) != PH_OK ||
+        ph_user_follow_login(login->auth->options.accounts, &login->name, &login->arena, &err) != PH_OK) {
         login->delay_ms = 0;
         return ph_fail(&login->error, PH_EUNAVAILABLE, "%s", err.text);
     }
-    if (ph_bytes_eq(given, login->user)) {
+    if (ph_bytes_eq(given, login->name)) {
         return PH_OK;
     }
-    ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
+    ph_throttle_attempt(login->auth->throttle, &login->peer, login->name, &login->attempt);
     return ask_throttle(login);
 }
 
@@ -357,7 +370,7 @@ static int find_in_directory(struct ph_login *login)
     }
     struct ph_account_states *states = ph_accounts_states(login->auth->options.accounts);
     const uint64_t mark = ph_account_states_mark(states);
-    const int result = ph_directory_login(&lookup, login->user, &login->entry);
+    const int result = ph_directory_login(&lookup, login->name, &login->entry);
     login->may_have_renamed = login->entry.id.len > 0 && ph_account_states_mark(states) != mark;
     if (result == PH_ENOTFOUND) {
         login->is_name = false;
@@ -367,8 +380,8 @@ static int find_in_directory(struct ph_login *login)
         return ph_fail(&login->error, PH_EUNAVAILABLE, "%s", err.text);
     } else if (login->entry.id.len > 0) {
         login->is_name = true;
-        login->user = login->entry.address;
-        ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
+        login->name = login->entry.address;
+        ph_throttle_attempt(login->auth->throttle, &login->peer, login->name, &login->attempt);
         return ask_throttle(login);
     }
     return PH_OK;
@@ -387,10 +400,10 @@ static int take_name(struct ph_login *login, struct ph_bytes name)
                             : ph_local_part_canonical(prepared, &login->arena, &canonical, NULL);
     }
     login->is_name = result == PH_OK;
-    login->user =
+    login->name =
         ph_arena_bytes(&login->arena, login->is_name ? canonical : ph_bytes_first(name, CLAIMED_NAME_MAX));
     ph_buf_fini(&buffer);
-    ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
+    ph_throttle_attempt(login->auth->throttle, &login->peer, login->name, &login->attempt);
     result = ask_throttle(login);
     if (result != PH_OK || !login->is_name) {
         return result;
@@ -401,7 +414,11 @@ static int take_name(struct ph_login *login, struct ph_bytes name)
     }
     result = has_domain ? PH_OK : complete_name(login);
     result = result == PH_OK ? respell_name(login) : result;
-    return result == PH_OK ? find_in_directory(login) : result;
+    result = result == PH_OK ? find_in_directory(login) : result;
+    if (result == PH_OK && login->is_name) {
+        login->user = ph_user_id(login->auth->options.accounts, login->name);
+    }
+    return result;
 }
 
 /* ---- Passwords ---- */
@@ -478,7 +495,6 @@ static void hash(struct ph_job *job)
     uint64_t mark = ph_credential_cache_mark(auth->credentials);
     bool can_be_right = login->is_name && login->password.len > 0;
     const struct ph_auth_password password = {ph_buf_view(&login->password), ph_buf_view(&login->prepared)};
-    struct ph_bytes nobody = {0};
     char name[PH_APP_PASSWORD_NAME_MAX + 1] = "";
     /* A password that is off is not looked at, so nothing tells whether it was right. */
     const bool is_usable = can_be_right && login->refusal == NULL;
@@ -494,8 +510,8 @@ static void hash(struct ph_job *job)
     }
     if (result == PH_ENOTFOUND) {
         result = is_bind ? bind_as_user(login)
-                         : ph_auth_verify(auth, login->protocol, is_usable ? login->user : nobody, &password,
-                                          &login->error);
+                         : ph_auth_verify(auth, login->protocol, is_usable ? login->user : PH_NO_ID,
+                                          &password, &login->error);
     }
     if (result == PH_OK) {
         ph_credential_cache_put(auth->credentials, mark, &login->credential);
@@ -579,7 +595,8 @@ static void verify_token(struct ph_job *job)
         return;
     }
     const int result = ph_auth_verify_token(auth, &login->token, &login->arena, &login->error);
-    login->user = login->token.user.len > 0 ? login->token.user : login->user;
+    login->user = login->token.user;
+    login->name = login->token.name.len > 0 ? login->token.name : login->name;
     if (result == PH_OK) {
         login->credential_name = PH_CREDENTIAL_OIDC;
         succeed(login);
@@ -591,7 +608,7 @@ static void verify_token(struct ph_job *job)
     }
     login->is_token_refused = result == PH_EDENIED && login->sasl.mechanism != NULL;
     if (login->is_token_refused) {
-        ph_auth_log_refused_token(auth, login->protocol, login->user, &login->error);
+        ph_auth_log_refused_token(auth, login->protocol, login->name, &login->error);
         login->sasl.challenge = ph_oidc_error_challenge(auth->oidc);
     }
     finish(login, login->is_token_refused ? PH_LOGIN_CONTINUE : PH_LOGIN_FAILED);
@@ -601,7 +618,7 @@ static void check_token(struct ph_login *login, struct ph_bytes claimed, struct 
 {
     login->token.token = token;
     login->token.claimed = claimed;
-    login->user = ph_arena_bytes(&login->arena, ph_bytes_first(claimed, CLAIMED_NAME_MAX));
+    login->name = ph_arena_bytes(&login->arena, ph_bytes_first(claimed, CLAIMED_NAME_MAX));
     ph_throttle_attempt(login->auth->throttle, &login->peer, ph_token_throttle_name(token, &login->arena),
                         &login->attempt);
     if (ask_throttle(login) != PH_OK) {
@@ -644,8 +661,8 @@ static void check_certificate(struct ph_login *login, struct ph_bytes claimed)
     const struct ph_bytes first = ph_bytes_next_word(&rest);
     const char *name =
         ph_arena_printf(&login->arena, "certificate:%.*s", (int)first.len, (const char *)first.ptr);
-    struct ph_bytes user = {0};
-    login->user = claimed.len > 0 ? ph_bytes_first(claimed, CLAIMED_NAME_MAX) : first;
+    struct ph_id user = PH_NO_ID;
+    login->name = claimed.len > 0 ? ph_bytes_first(claimed, CLAIMED_NAME_MAX) : first;
     ph_throttle_attempt(auth->throttle, &login->peer, ph_bytes_str(name), &login->attempt);
     int result = ask_throttle(login);
     if (result == PH_OK) {
@@ -653,7 +670,7 @@ static void check_certificate(struct ph_login *login, struct ph_bytes claimed)
                                              &login->arena, &user, &login->error);
     }
     if (result == PH_OK) {
-        login->user = user;
+        set_user(login, user);
         login->credential_name = PH_CREDENTIAL_CERTIFICATE;
         succeed(login);
         return;
@@ -674,9 +691,8 @@ static void give_keys(struct ph_login *login)
     struct ph_buf nonce = PH_BUF(64);
     const int result = take_name(login, login->sasl.user);
     login->generation = ph_auth_generation(login->auth, login->user);
-    if (result != PH_OK ||
-        ph_auth_scram_keys(login->auth, login->protocol, login->is_name ? login->user : (struct ph_bytes){0},
-                           &keys, &is_known, &login->error) != PH_OK) {
+    if (result != PH_OK || ph_auth_scram_keys(login->auth, login->protocol, login->user, &keys, &is_known,
+                                              &login->error) != PH_OK) {
         finish(login, PH_LOGIN_FAILED);
         return;
     }

@@ -180,7 +180,7 @@ static void *log_in_often(void *arg)
                        is_right;
             ph_test_login_close(&session);
             break;
-        default: ph_auth_forget(t.auth, PH_BYTES("alice@example.org")); break;
+        default: ph_auth_forget(t.auth, ph_id_stored(PH_BYTES("alice@example.org"))); break;
         }
     }
     return is_right ? arg : NULL;

@@ -9,10 +9,16 @@
 #include <cmocka.h>
 
 #include "auth/auth-private.h"
+#include "auth/credential/app_passwords.h"
+#include "auth/credential/tokens.h"
+#include "auth/delegated.h"
 #include "auth/password/james_password.h"
 #include "auth/password/user_password.h"
+#include "auth/roles.h"
 #include "auth/sasl/scram.h"
 #include "auth/test_logins.h"
+
+#define ALICE ph_id_stored(PH_BYTES("alice@example.org"))
 
 static struct ph_test_logins t;
 
@@ -58,14 +64,14 @@ static void the_user_is_canonical(void **state)
     ph_login_password(session.login, PH_BYTES("\"ALICE\"@Example.org"), PH_BYTES("secret"),
                       ph_test_login_done, &session);
     assert_int_equal(ph_test_login_outcome(&session), PH_OK);
-    assert_true(ph_bytes_eq(ph_login_user(session.login), PH_BYTES("alice@example.org")));
+    assert_true(ph_bytes_eq(ph_login_name(session.login), PH_BYTES("alice@example.org")));
     ph_test_login_close(&session);
 
     ph_test_login_open(&t, &session, 1);
     ph_login_password(session.login, PH_BYTES("who is this"), PH_BYTES("secret"), ph_test_login_done,
                       &session);
     assert_int_equal(ph_test_login_outcome(&session), PH_EDENIED);
-    assert_true(ph_bytes_eq(ph_login_user(session.login), PH_BYTES("who is this")));
+    assert_true(ph_bytes_eq(ph_login_name(session.login), PH_BYTES("who is this")));
     ph_test_login_close(&session);
 }
 
@@ -95,24 +101,68 @@ static void a_new_password_ends_the_old_one(void **state)
 {
     (void)state;
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_OK);
-    assert_int_equal(
-        ph_user_set_password(t.accounts, PH_BYTES("alice@example.org"), PH_BYTES("new"), &t.store.err),
-        PH_OK);
-    ph_auth_forget(t.auth, PH_BYTES("Alice@example.org"));
+    assert_int_equal(ph_user_set_password(t.accounts, ALICE, PH_BYTES("new"), &t.store.err), PH_OK);
+    ph_auth_forget(t.auth, ALICE);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_EDENIED);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "new"), PH_OK);
-    assert_int_equal(ph_user_remove(t.accounts, PH_BYTES("alice@example.org"), &t.store.err), PH_OK);
-    ph_auth_forget(t.auth, PH_BYTES("alice@example.org"));
+    assert_int_equal(ph_user_remove(t.accounts, ALICE, &t.store.err), PH_OK);
+    ph_auth_forget(t.auth, ALICE);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "new"), PH_EDENIED);
+}
+
+static int use_app_password(struct ph_id user, const char *password)
+{
+    return ph_auth_verify_app_password(t.auth, "imap", user, ph_bytes_str(password), NULL, &t.store.err);
+}
+
+static void credentials_follow_the_account_and_not_its_address(void **state)
+{
+    (void)state;
+    struct ph_arena *arena = &t.store.arena;
+    struct ph_error *err = &t.store.err;
+    char password[PH_APP_PASSWORD_TEXT_MAX];
+    char token[PH_TOKEN_TEXT_MAX];
+    struct ph_role role;
+    struct ph_id owner = PH_NO_ID;
+    struct ph_bytes name;
+    const struct ph_app_password_options phone = {ALICE, PH_BYTES("phone")};
+    const struct ph_token_options script = {.name = PH_BYTES("script"), .user = ALICE};
+    assert_int_equal(ph_app_password_create(t.store.db, &t.clock_now, &phone, password, err), PH_OK);
+    assert_int_equal(ph_token_create(t.store.db, &t.clock_now, &script, token, err), PH_OK);
+    assert_int_equal(ph_role_parse(PH_BYTES("auditor"), &role, err), PH_OK);
+    assert_int_equal(ph_role_set(t.accounts, ALICE, &role, err), PH_OK);
+    assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_OK);
+
+    assert_int_equal(ph_id_rename(t.accounts, ALICE, PH_BYTES("bo@example.org"), PH_NO_ID, err), PH_OK);
+    assert_int_equal(ph_user_add(t.accounts, PH_BYTES("alice@example.org"), PH_BYTES("other"), err), PH_OK);
+    assert_int_equal(ph_test_log_in(&t, 1, "bo@example.org", "secret"), PH_OK);
+    assert_int_equal(use_app_password(ALICE, password), PH_OK);
+    assert_int_equal(ph_test_log_in(&t, 2, "alice@example.org", "secret"), PH_EDENIED);
+    assert_int_equal(use_app_password(ph_user_id(t.accounts, PH_BYTES("alice@example.org")), password),
+                     PH_ENOTFOUND);
+    assert_int_equal(ph_test_log_in(&t, 2, "alice@example.org", "other"), PH_OK);
+    assert_int_equal(
+        ph_token_check_user(t.accounts, &t.clock_now, ph_bytes_str(token), arena, &owner, &name, err), PH_OK);
+    assert_true(ph_id_eq(owner, ALICE) && ph_role_get(t.accounts, ALICE, arena, &role));
+    assert_false(
+        ph_role_get(t.accounts, ph_user_id(t.accounts, PH_BYTES("alice@example.org")), arena, &role));
+
+    /* Every row and the cached password are still there. */
+    assert_int_equal(ph_id_end(t.accounts, ALICE, err), PH_OK);
+    assert_int_equal(ph_test_log_in(&t, 3, "bo@example.org", "secret"), PH_EDENIED);
+    assert_int_equal(use_app_password(ALICE, password), PH_ENOTFOUND);
+    assert_int_equal(
+        ph_token_check_user(t.accounts, &t.clock_now, ph_bytes_str(token), arena, &owner, &name, err),
+        PH_EDENIED);
+    assert_false(ph_role_get(t.accounts, ALICE, arena, &role));
 }
 
 static struct ph_credential match_with_stored_hash(const char *password)
 {
-    const struct ph_bytes alice = PH_BYTES("alice@example.org");
     struct ph_user_row row;
     struct ph_credential match;
-    assert_int_equal(ph_store_user_get(t.store.db, alice, &t.store.arena, &row, &t.store.err), PH_OK);
-    ph_credential_hash(t.auth->matches, alice, ph_bytes_str(password), &match);
+    assert_int_equal(ph_store_user_get(t.store.db, ALICE, &t.store.arena, &row, &t.store.err), PH_OK);
+    ph_credential_hash(t.auth->matches, ALICE, ph_bytes_str(password), &match);
     ph_credential_bind(&match, row.alg);
     ph_credential_bind(&match, row.password);
     return match;
@@ -134,9 +184,7 @@ static void a_password_is_hashed_once_until_it_changes(void **state)
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "planted"), PH_OK);
 
     /* Nothing tells the cache about this change. */
-    assert_int_equal(
-        ph_user_set_password(t.accounts, PH_BYTES("alice@example.org"), PH_BYTES("new"), &t.store.err),
-        PH_OK);
+    assert_int_equal(ph_user_set_password(t.accounts, ALICE, PH_BYTES("new"), &t.store.err), PH_OK);
     t.time_now.mono_us += 300000000;
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "planted"), PH_EDENIED);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_EDENIED);
@@ -147,19 +195,17 @@ static void a_password_is_hashed_once_until_it_changes(void **state)
 static void uncaching_a_user_ends_no_login(void **state)
 {
     (void)state;
-    const struct ph_bytes alice = PH_BYTES("alice@example.org");
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_OK);
-    const unsigned generation = ph_auth_generation(t.auth, alice);
-    assert_int_equal(ph_user_set_password(t.accounts, alice, PH_BYTES("new"), &t.store.err), PH_OK);
-    ph_auth_uncache(t.auth, alice);
-    assert_int_equal(ph_auth_generation(t.auth, alice), generation);
+    const unsigned generation = ph_auth_generation(t.auth, ALICE);
+    assert_int_equal(ph_user_set_password(t.accounts, ALICE, PH_BYTES("new"), &t.store.err), PH_OK);
+    ph_auth_uncache(t.auth, ALICE);
+    assert_int_equal(ph_auth_generation(t.auth, ALICE), generation);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_EDENIED);
 }
 
 static void store_password(const char *alg, const char *password)
 {
-    struct ph_user_row row = {
-        .name = PH_BYTES("alice@example.org"), .password = ph_bytes_str(password), .alg = ph_bytes_str(alg)};
+    struct ph_user_row row = {.id = ALICE, .password = ph_bytes_str(password), .alg = ph_bytes_str(alg)};
     assert_int_equal(ph_store_user_set_password(t.store.db, &row, &t.store.arena, &t.store.err), PH_OK);
 }
 
@@ -181,9 +227,7 @@ static const char of_james[] =
 
 static void stored_row(struct ph_user_row *out_row)
 {
-    assert_int_equal(
-        ph_store_user_get(t.store.db, PH_BYTES("alice@example.org"), &t.store.arena, out_row, &t.store.err),
-        PH_OK);
+    assert_int_equal(ph_store_user_get(t.store.db, ALICE, &t.store.arena, out_row, &t.store.err), PH_OK);
 }
 
 static void a_password_of_james_is_renewed_at_login(void **state)
@@ -214,12 +258,11 @@ static void a_renewal_does_not_undo_a_new_password(void **state)
     struct ph_user_row row;
     store_password("SHA-512/salted", of_james);
     stored_row(&seen);
-    assert_int_equal(
-        ph_user_set_password(t.accounts, PH_BYTES("alice@example.org"), PH_BYTES("new"), &t.store.err),
-        PH_OK);
+    assert_int_equal(ph_user_set_password(t.accounts, ALICE, PH_BYTES("new"), &t.store.err), PH_OK);
     assert_int_equal(ph_accounts_renew(t.accounts, &seen, 1, PH_BYTES("secret"), &t.store.err), PH_OK);
     stored_row(&row);
-    assert_int_equal(ph_password_verify(row.alg, row.password, row.name, PH_BYTES("new"), &t.store.err),
+    assert_int_equal(ph_password_verify(row.alg, row.password, PH_BYTES("alice@example.org"), PH_BYTES("new"),
+                                        &t.store.err),
                      PH_OK);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_EDENIED);
 }
@@ -241,10 +284,8 @@ static void nothing_is_renewed_where_james_reads_it_too(void **state)
     assert_true(ph_bytes_eq(row.password, ph_bytes_str(of_james)));
 
     /* What is set here James verifies. */
-    assert_int_equal(
-        ph_user_set_password(t.accounts, PH_BYTES("alice@example.org"), PH_BYTES("new"), &t.store.err),
-        PH_OK);
-    ph_auth_forget(t.auth, PH_BYTES("alice@example.org"));
+    assert_int_equal(ph_user_set_password(t.accounts, ALICE, PH_BYTES("new"), &t.store.err), PH_OK);
+    ph_auth_forget(t.auth, ALICE);
     stored_row(&row);
     assert_true(ph_bytes_eq(row.alg, PH_BYTES("PBKDF2-SHA512-210000-512/plain")));
     assert_false(row.has_scram);
@@ -279,7 +320,7 @@ static void plain_and_login(void **state)
     (void)state;
     struct ph_test_login session;
     assert_int_equal(sasl(&session, "PLAIN", true, PH_BYTES("\0alice@example.org\0secret")), PH_OK);
-    assert_true(ph_bytes_eq(ph_login_user(session.login), PH_BYTES("alice@example.org")));
+    assert_true(ph_bytes_eq(ph_login_name(session.login), PH_BYTES("alice@example.org")));
     ph_test_login_close(&session);
     assert_int_equal(sasl(&session, "plain", false, PH_BYTES("")), 1);
     assert_int_equal(ph_login_challenge(session.login).len, 0);
@@ -322,7 +363,7 @@ static void scram_needs_no_hash_thread(void **state)
     struct ph_test_login session;
     assert_int_equal(ph_test_login_scram(&t, &session, 1, "Alice@example.org", "secret"), 1);
     assert_int_equal(ph_test_login_step(&session, PH_BYTES("")), PH_OK);
-    assert_true(ph_bytes_eq(ph_login_user(session.login), PH_BYTES("alice@example.org")));
+    assert_true(ph_bytes_eq(ph_login_name(session.login), PH_BYTES("alice@example.org")));
     assert_int_equal(atomic_load(&session.done_count), 3);
     ph_test_login_close(&session);
     /* Our proof must be answered with nothing. */
@@ -331,7 +372,7 @@ static void scram_needs_no_hash_thread(void **state)
     ph_test_login_close(&session);
     /* Who rests in the exchange while he is removed does not come in. */
     assert_int_equal(ph_test_login_scram(&t, &session, 1, "alice@example.org", "secret"), 1);
-    ph_auth_forget(t.auth, PH_BYTES("alice@example.org"));
+    ph_auth_forget(t.auth, ALICE);
     assert_int_equal(ph_test_login_step(&session, PH_BYTES("")), PH_EBUSY);
     ph_test_login_close(&session);
 }
@@ -396,6 +437,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_user_is_canonical, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_verified_login_is_remembered, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_new_password_ends_the_old_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(credentials_follow_the_account_and_not_its_address, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_password_is_hashed_once_until_it_changes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(uncaching_a_user_ends_no_login, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_password_that_cannot_be_verified_is_refused, set_up, tear_down),

@@ -3,7 +3,7 @@
 #include "auth/roles.h"
 
 #include "account/customers.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "auth/credential/tokens.h"
 #include "auth/support.h"
 #include "base/local.h"
@@ -39,22 +39,21 @@ static bool parse_value(struct ph_bytes value, struct ph_role *out_role)
     return true;
 }
 
-bool ph_role_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+bool ph_role_get(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                  struct ph_role *out_role)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_bytes value = {0};
     const bool has_role = ph_account_state_is_used(states, PH_RULE_ADMINISTRATOR) &&
-                          ph_account_state_get(states, PH_RULE_ADMINISTRATOR,
-                                               ph_identity_key(states, user, arena), arena, &value) &&
-                          parse_value(value, out_role);
+                          ph_account_state_get(states, PH_RULE_ADMINISTRATOR, user.text, arena, &value) &&
+                          parse_value(value, out_role) && ph_id_is_current(states, user);
     if (has_role) {
         out_role->grant.domains = ph_customer_domains(accounts, out_role->grant.domains, arena);
     }
     return has_role;
 }
 
-int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_role *role,
+int ph_role_set(struct ph_accounts *accounts, struct ph_id user, const struct ph_role *role,
                 struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
@@ -71,8 +70,7 @@ int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct
     struct ph_role next = role != NULL ? *role : (struct ph_role){0};
     next.grant.domains = ph_customer_domains(accounts, next.grant.domains, &arena);
     PH_TRY(ph_support_keep_covered(accounts, user, role != NULL ? &next : NULL, err));
-    return ph_account_state_set(states, PH_RULE_ADMINISTRATOR, ph_identity_key(states, user, &arena),
-                                ph_buf_view(&value), err);
+    return ph_account_state_set(states, PH_RULE_ADMINISTRATOR, user.text, ph_buf_view(&value), err);
 }
 
 struct listing {
@@ -80,19 +78,13 @@ struct listing {
     struct ph_administrator *first;
 };
 
-/* `user` holds the key until the lock of the states is released. */
-static void collect(struct ph_bytes key, struct ph_bytes value, void *ctx)
+static void collect(struct ph_bytes name, struct ph_bytes value, void *ctx)
 {
     struct listing *listing = ctx;
     struct ph_administrator *one = ph_arena_alloc(listing->arena, sizeof *one);
-    *one = (struct ph_administrator){.user = ph_arena_bytes(listing->arena, key), .next = listing->first};
+    *one = (struct ph_administrator){.user = ph_id_copy(listing->arena, ph_id_stored(name)),
+                                     .next = listing->first};
     listing->first = parse_value(ph_arena_bytes(listing->arena, value), &one->role) ? one : listing->first;
-}
-
-static bool is_before(struct ph_bytes a, struct ph_bytes b)
-{
-    const int order = memcmp(a.ptr, b.ptr, a.len < b.len ? a.len : b.len);
-    return order < 0 || (order == 0 && a.len < b.len);
 }
 
 struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_arena *arena)
@@ -104,10 +96,11 @@ struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_a
     while (listing.first != NULL) {
         struct ph_administrator *one = listing.first;
         listing.first = one->next;
-        if (ph_identity_find(states, one->user, arena, &one->user)) {
+        if (ph_id_is_current(states, one->user)) {
+            one->address = ph_id_address(states, one->user);
             struct ph_administrator **place = &sorted;
             one->role.grant.domains = ph_customer_domains(accounts, one->role.grant.domains, arena);
-            while (*place != NULL && is_before((*place)->user, one->user)) {
+            while (*place != NULL && ph_bytes_compare((*place)->address, one->address) < 0) {
                 place = &(*place)->next;
             }
             one->next = *place;
@@ -117,14 +110,11 @@ struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_a
     return sorted;
 }
 
-/* Returns the domains that the role of USER was given for. */
-static struct ph_bytes given_domains(struct ph_accounts *accounts, struct ph_bytes user,
-                                     struct ph_arena *arena)
+struct ph_bytes ph_role_given_domains(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_bytes value = {0};
-    (void)ph_account_state_get(states, PH_RULE_ADMINISTRATOR, ph_identity_key(states, user, arena), arena,
-                               &value);
+    (void)ph_account_state_get(states, PH_RULE_ADMINISTRATOR, user.text, arena, &value);
     (void)ph_bytes_next_word(&value);
     return value;
 }
@@ -137,8 +127,8 @@ int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain,
         if (!ph_bytes_has_word(one->role.grant.domains, domain)) {
             continue;
         }
-        const bool is_leaving = ph_bytes_eq(ph_grant_domain_of(one->user), domain);
-        struct ph_bytes kept = given_domains(accounts, one->user, &arena);
+        const bool is_leaving = ph_bytes_eq(ph_grant_domain_of(one->address), domain);
+        struct ph_bytes kept = ph_role_given_domains(accounts, one->user, &arena);
         for (struct ph_bytes rest = is_leaving ? ph_customer_domains(accounts, domain, &arena) : domain;
              rest.len > 0;) {
             kept = ph_grant_replace_domain(kept, ph_bytes_next_word(&rest),

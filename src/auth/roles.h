@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Named administrators: users with a role, which is a fixed set of scopes, for all domains or some. A role is stored under the
- * account's key (account/identity.h), so a rename keeps it and the next holder of the address does not get it.
+ * account's id.
  *
- * Users and domains are canonical. Threads: any. Lookups answer from memory; changes block on the store.
+ * Domains are canonical. Threads: any. Lookups answer from memory; changes block on the store.
  */
 #ifndef PH_AUTH_ROLES_H
 #define PH_AUTH_ROLES_H
@@ -18,19 +18,24 @@ struct ph_role {
 
 /* Sets the name and the scopes of *OUT_ROLE. PH_EINVALID lists the roles. */
 int ph_role_parse(struct ph_bytes name, struct ph_role *out_role, struct ph_error *err) PH_MUST_USE;
-/* Reports whether USER has a role. Its domains are in ARENA, and include all of their customers'. Does not check whether the user may log in. */
-bool ph_role_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+/* Reports whether USER is current and has a role. Its domains are in ARENA, and include all of their customers'.
+ * Does not check whether the user may log in. */
+bool ph_role_get(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                  struct ph_role *out_role);
+/* Returns the domains that the role of USER was given for, in ARENA. */
+struct ph_bytes ph_role_given_domains(struct ph_accounts *accounts, struct ph_id user,
+                                      struct ph_arena *arena);
 /* Replaces the role of USER, who exists. NULL removes it. Deletes the support grants to USER that it does not cover. */
-int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_role *role,
+int ph_role_set(struct ph_accounts *accounts, struct ph_id user, const struct ph_role *role,
                 struct ph_error *err) PH_MUST_USE;
 
 struct ph_administrator {
-    struct ph_bytes user;
+    struct ph_id user;
+    struct ph_bytes address;
     struct ph_role role;
     struct ph_administrator *next;
 };
-/* Returns all administrators, sorted by name, in ARENA. */
+/* Returns all administrators, sorted by address, in ARENA. */
 struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_arena *arena);
 /* Replaces DOMAIN, which is about to leave its customer or the site, by SUCCESSOR in every role that was given for it. That may be empty.
  * A role whose account is in DOMAIN loses all the customer's domains. A role that has no domain left is removed. */

@@ -42,15 +42,15 @@ bool ph_support_split_name(struct ph_bytes name, struct ph_bytes *out_user,
 }
 
 /* The user's networks say where the user works, so only their protocols apply. */
-int ph_auth_admit_support(struct ph_auth *auth, struct ph_support_login *login, struct ph_arena *arena,
-                          struct ph_error *err)
+int ph_auth_admit_support(struct ph_auth *auth, struct ph_bytes name, struct ph_support_login *login,
+                          struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_accounts *accounts = auth->options.accounts;
     if (auth->support_observer == NULL ||
         !ph_account_state_is_used(ph_accounts_states(accounts), PH_RULE_SUPPORT)) {
         return ph_fail(err, PH_EDENIED, "there is no support grant to log in as another user");
     }
-    PH_TRY(ph_auth_find_account(accounts, login->user, arena, &login->user, err));
+    PH_TRY(ph_auth_find_account(accounts, name, arena, &login->user, err));
     PH_TRY(ph_support_check(accounts, login->user, login->administrator, err));
     PH_TRY(ph_access_check(accounts, login->user, login->protocol, NULL, err));
     return auth->support_observer(auth->support_ctx, login, err);

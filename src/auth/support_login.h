@@ -11,8 +11,8 @@
 #include "auth/auth.h"
 
 struct ph_support_login {
-    struct ph_bytes user;
-    struct ph_bytes administrator;
+    struct ph_id user;
+    struct ph_id administrator;
     const char *protocol;
     const struct ph_address *peer;
 };
@@ -27,9 +27,9 @@ bool ph_support_is_offered(const char *protocol);
 /* Splits NAME if it is "ADDRESS*ADMINISTRATOR" and not itself a valid address. The parts are borrowed. Never blocks. */
 bool ph_support_split_name(struct ph_bytes name, struct ph_bytes *out_user,
                            struct ph_bytes *out_administrator);
-/* Admits the administrator of LOGIN, who has been verified. Its user is as the client wrote it, and is replaced by the account's
- * name, in ARENA. Returns PH_EDENIED with the reason, or PH_EUNAVAILABLE. Blocking: the store and the directory. */
-int ph_auth_admit_support(struct ph_auth *auth, struct ph_support_login *login, struct ph_arena *arena,
-                          struct ph_error *err) PH_MUST_USE;
+/* Admits the administrator of LOGIN, who has been verified. Sets its user to the account of NAME, which is as the
+ * client wrote it. Returns PH_EDENIED with the reason, or PH_EUNAVAILABLE. Blocking: the store and the directory. */
+int ph_auth_admit_support(struct ph_auth *auth, struct ph_bytes name, struct ph_support_login *login,
+                          struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 
 #endif

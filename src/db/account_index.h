@@ -17,15 +17,15 @@
 
 #define PH_DB_ACCOUNT_INDEX_TABLE "accountindex"
 
-/* The kinds of entries, with their scope / other columns. */
+/* The kinds of entries, with their scope / other columns. The domain of an id is that of its first address. */
 #define PH_INDEX_COMPLETE "complete"
-#define PH_INDEX_USERS "user"               /* domain / user name */
+#define PH_INDEX_USERS "user"               /* domain / user's id */
 #define PH_INDEX_SOURCES "source"           /* the source's domain / source, mapping */
 #define PH_INDEX_TARGETS "target"           /* the target's domain / target, source, mapping */
 #define PH_INDEX_TOKEN_NAMES "token name"   /* token name / hash */
 #define PH_INDEX_TOKEN_OWNERS "token owner" /* ph_token_owner / hash */
 
-/* Takes the place of a token's scopes, followed by the name of its user. */
+/* Takes the place of a token's scopes, followed by the id of its user. */
 #define PH_TOKEN_OF_USER "user:"
 /* Follows the scopes, and precedes the domains. */
 #define PH_TOKEN_IN_DOMAINS " domains: "

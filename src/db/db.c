@@ -18,7 +18,6 @@
 #include "db/plan_observer.h"
 #include "db/restored.h"
 #include "db/separator.h"
-#include "db/write_guard.h"
 #include "net/pool.h"
 
 void ph_db_count(struct ph_db *db, ph_stmt_id stmt, const struct ph_span *span, uint64_t spent_us,
@@ -281,13 +280,6 @@ const _Atomic uint64_t *ph_db_set_lease(const _Atomic uint64_t *deadline_us)
     return previous;
 }
 
-static _Thread_local struct ph_write_guard *thread_guard;
-
-void ph_db_set_write_guard(struct ph_write_guard *guard)
-{
-    thread_guard = guard;
-}
-
 void ph_db_observe_plans(struct ph_db *db, ph_plan_observer *observer, void *ctx)
 {
     if (atomic_load(&db->observer_ctx) == NULL) {
@@ -312,11 +304,6 @@ void ph_db_submit(struct ph_db *db, struct ph_plan *plan,
         const uint64_t deadline_us = *thread_lease;
         const uint64_t now_us = ph_mono_us(db->clock);
         ph_plan_expire(plan, deadline_us > now_us ? ph_real_us(db->clock) + (deadline_us - now_us) : 1);
-    } else if (thread_guard != NULL) {
-        const struct ph_error *refusal = thread_guard->check(thread_guard);
-        if (refusal != NULL) {
-            ph_plan_refuse(plan, refusal->text);
-        }
     }
     plan->done = done;
     plan->done_ctx = ctx;

@@ -69,12 +69,6 @@ void ph_plan_expire(struct ph_plan *plan, uint64_t at_us)
     }
 }
 
-void ph_plan_refuse(struct ph_plan *plan, const char *reason)
-{
-    plan->refusal = ph_arena_strdup(plan->arena, ph_bytes_str(reason));
-    ph_plan_expire(plan, 1);
-}
-
 void ph_plan_keep_together(struct ph_plan_entry *first)
 {
     for (struct ph_plan_entry *entry = first; entry != NULL; entry = entry->next) {

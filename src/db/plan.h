@@ -75,7 +75,6 @@ struct ph_plan {
     bool is_everywhere;    /* on Cassandra, each write waits for a quorum of every datacenter */
     bool has_last_rows;    /* see ph_plan_remove_last_rows */
     uint64_t expires_us;   /* real time; 0: never. See ph_plan_expire */
-    const char *refusal;   /* see ph_plan_refuse */
     uint64_t time_us;      /* of what it writes, where timestamps decide; 0: set when it is submitted */
     struct ph_error error; /* filled when the completion says so */
     /* The engine's, while submitted. */
@@ -107,8 +106,6 @@ void ph_plan_join(struct ph_plan *plan, struct ph_plan *more);
  * no statement of the plan any more: it fails with PH_EUNAVAILABLE, and what is behind the round at hand is not there.
  * For rows that a clock elsewhere counts as settled some time later (store/cluster/pop3_floor.h). */
 void ph_plan_expire(struct ph_plan *plan, uint64_t at_us);
-/* Expires the plan immediately, with a copy of REASON as its error text. That is not logged as a failure of the store. */
-void ph_plan_refuse(struct ph_plan *plan, const char *reason);
 
 /* Where the higher timestamp wins: what the entries from FIRST on add or delete of a message wins over its row of WRITTEN_US, which may be
  * of a clock that is ahead. */

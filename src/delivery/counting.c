@@ -76,11 +76,11 @@ void ph_counting_stored(const struct ph_delivery *delivery)
     for (const struct ph_outcome *outcome = delivery->outcomes.first; outcome != NULL;
          outcome = outcome->next) {
         if (outcome->route_sender != NULL) {
-            count(delivery->shared, domain_of(outcome->user), PH_STAT_SENT, 1);
+            count(delivery->shared, domain_of(ph_delivery_name(delivery, outcome->user)), PH_STAT_SENT, 1);
         }
     }
     if (!delivery->outgoing.is_admitted && delivery->outgoing.left_in_queue > 0) {
-        count(delivery->shared, domain_of(delivery->origin.account), PH_STAT_SENT,
+        count(delivery->shared, domain_of(ph_delivery_name(delivery, delivery->origin.account)), PH_STAT_SENT,
               delivery->outgoing.left_in_queue);
     }
 }
@@ -93,7 +93,8 @@ void ph_counting_refused(struct ph_delivery *delivery, struct ph_bytes local)
     }
     PH_LOCAL_ARENA(arena);
     struct ph_error invalid = {0};
-    struct ph_bytes domain = domain_of(local.len > 0 ? local : delivery->origin.account);
+    struct ph_bytes domain =
+        domain_of(local.len > 0 ? local : ph_delivery_name(delivery, delivery->origin.account));
     if (domain.len > 0 && ph_domain_canonical(domain, &arena, &domain, &invalid) != PH_OK) {
         domain = PH_BYTES("");
     }

@@ -22,7 +22,7 @@
 struct ph_delivery_recipient {
     struct ph_bytes address;
     struct ph_bytes local; /* its canonical form, if it is an address of ours; else empty */
-    struct ph_bytes owner; /* the user whose address it is, wherever they forward it; empty for a group */
+    struct ph_id owner;    /* the user whose address it is, wherever they forward it; empty for a group */
     unsigned *targets;     /* indexes */
     unsigned target_count;
     struct ph_remote_link *remotes;
@@ -37,6 +37,8 @@ struct ph_delivery_recipient {
     unsigned notify;                        /* of enum ph_notify */
     const char *original;                   /* ORCPT; NULL: none */
     struct ph_passed_address *passed;       /* for the journal */
+    struct ph_id local_id;                  /* what LOCAL stood for when the client named it, */
+    struct ph_bytes owner_name;             /* and the address of OWNER then */
 };
 
 enum { PH_HOLD_NOTICE_SLOTS = 1024 };
@@ -139,6 +141,12 @@ static inline bool ph_delivery_has(const struct ph_delivery *delivery, enum ph_o
     return (delivery->rules & (unsigned)rule) != 0;
 }
 
+/* Returns the address of USER, for showing and for its domain. It is the text of any other owner (outgoing/owner.h). */
+static inline struct ph_bytes ph_delivery_name(const struct ph_delivery *delivery, struct ph_id user)
+{
+    return ph_user_name(delivery->shared->options.accounts, user);
+}
+
 /* Reports whether the source learns the result of each recipient. */
 static inline bool ph_delivery_has_reply_each(const struct ph_delivery *delivery)
 {
@@ -175,6 +183,11 @@ static inline bool ph_delivery_is_only_queued(const struct ph_delivery *delivery
 /* Like ph_delivery_add_recipient, but MAY_RELAY decides whether an outside address is allowed. */
 int ph_delivery_add_address(struct ph_delivery *delivery, struct ph_bytes address, bool may_relay,
                             unsigned *out_index, struct ph_error *err) PH_MUST_USE;
+/* PH_EUNAVAILABLE: USER was removed during the delivery. Never blocks. */
+int ph_delivery_check_user(struct ph_delivery *delivery, struct ph_id user) PH_MUST_USE;
+/* Call before the address of RECIPIENT is resolved again or queued. PH_EUNAVAILABLE: it has changed hands since it was added. */
+int ph_delivery_check_address(struct ph_delivery *delivery,
+                              const struct ph_delivery_recipient *recipient) PH_MUST_USE;
 /* Resolves the address of RECIPIENT again, and replaces its destinations. Call ph_delivery_collect_again afterwards. */
 int ph_delivery_expand_again(struct ph_delivery *delivery,
                              struct ph_delivery_recipient *recipient) PH_MUST_USE;

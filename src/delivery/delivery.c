@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "account/account_state.h"
 #include "account/set_up.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "blob/spool_pool.h"
 #include "delivery/counting.h"
@@ -154,13 +154,13 @@ struct ph_delivery *ph_delivery_new(struct ph_deliveries *deliveries, const stru
     struct ph_arena *arena = &delivery->arena;
     delivery->origin = (struct ph_origin){
         .entry = origin->entry,
-        .account = ph_arena_bytes(arena, origin->account),
+        .account = ph_id_copy(arena, origin->account),
         .by = {.protocol = by->protocol == NULL ? "local" : by->protocol,
                .session = by->session,
                .peer = by->peer == NULL ? NULL : ph_arena_copy(arena, by->peer, sizeof *by->peer),
                .trace =
                    by->trace == NULL ? delivery->id_text : ph_arena_strdup(arena, ph_bytes_str(by->trace))},
-        .owner = ph_arena_bytes(arena, origin->account.len > 0 ? origin->account : origin->owner),
+        .owner = ph_id_copy(arena, ph_id_is_set(origin->account) ? origin->account : origin->owner),
         .has_proven_recipient = origin->has_proven_recipient,
     };
     delivery->rules = ph_entry_info(origin->entry)->rules &
@@ -190,7 +190,7 @@ static void release(struct ph_delivery *one)
         free(one->outgoing.normalized);
     }
     struct ph_deliveries *shared = one->shared;
-    if (one->outgoing.reserved_for.len > 0) {
+    if (ph_id_is_set(one->outgoing.reserved_for)) {
         ph_queue_unreserve(shared->options.sending.queue, one->outgoing.reserved_for,
                            one->outgoing.reserved_bytes);
     }
@@ -240,10 +240,9 @@ unsigned ph_delivery_keep_target(struct ph_delivery *delivery, const struct ph_t
     unsigned index = ph_target_set_add(&delivery->targets, target);
     if (index == before) {
         struct ph_target *kept = &delivery->targets.list[index].target;
-        kept->user = ph_arena_bytes(&delivery->arena, target->user);
+        kept->user = ph_id_copy(&delivery->arena, target->user);
         kept->mailbox = ph_arena_bytes(&delivery->arena, target->mailbox);
-        delivery->targets.list[index].resolved_at =
-            ph_account_states_mark(ph_accounts_states(delivery->shared->options.accounts)) + 1;
+        delivery->targets.list[index].is_named = true;
     }
     return index;
 }
@@ -261,14 +260,38 @@ static void keep_destinations(struct ph_delivery *delivery, const struct ph_reso
     }
 }
 
+static int fail_changed(struct ph_delivery *delivery)
+{
+    return ph_fail(&delivery->error, PH_EUNAVAILABLE,
+                   "a recipient has just been removed or renamed: try again");
+}
+
+int ph_delivery_check_user(struct ph_delivery *delivery, struct ph_id user)
+{
+    return ph_id_survives(ph_accounts_states(delivery->shared->options.accounts), user,
+                          ph_uuid_unix_us(&delivery->id))
+               ? PH_OK
+               : fail_changed(delivery);
+}
+
+int ph_delivery_check_address(struct ph_delivery *delivery, const struct ph_delivery_recipient *recipient)
+{
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
+    const bool is_same = ph_id_eq(ph_user_id(accounts, recipient->local), recipient->local_id) &&
+                         (!ph_id_is_set(recipient->owner) ||
+                          ph_id_eq(ph_user_id(accounts, recipient->owner_name), recipient->owner));
+    return is_same ? PH_OK : fail_changed(delivery);
+}
+
 int ph_delivery_expand_again(struct ph_delivery *delivery, struct ph_delivery_recipient *recipient)
 {
     struct ph_resolved resolved;
+    PH_TRY(ph_delivery_check_address(delivery, recipient));
     const int result = ph_delivery_resolve(delivery, recipient->address, false, &resolved, &delivery->error);
     if (result == PH_OK) {
         keep_destinations(delivery, &resolved, recipient);
         /* Mail that no longer reaches its user is not for that user's journal either. */
-        recipient->owner = resolved.targets.owner.len > 0 ? recipient->owner : PH_BYTES("");
+        recipient->owner = ph_id_is_set(resolved.targets.owner) ? recipient->owner : PH_NO_ID;
     }
     ph_arena_reset(&delivery->lookup);
     return result;
@@ -292,8 +315,10 @@ static int keep_recipient(struct ph_delivery *delivery, struct ph_bytes address,
     struct ph_delivery_recipient *recipient = &delivery->recipients[delivery->recipient_count];
     *recipient = (struct ph_delivery_recipient){.address = ph_arena_bytes(&delivery->arena, address),
                                                 .local = ph_arena_bytes(&delivery->arena, resolved->local),
-                                                .owner = ph_arena_bytes(&delivery->arena, targets.owner),
+                                                .owner = ph_id_copy(&delivery->arena, targets.owner),
                                                 .is_discarded = targets.is_discarded};
+    recipient->local_id = ph_user_id(delivery->shared->options.accounts, recipient->local);
+    recipient->owner_name = ph_delivery_name(delivery, recipient->owner);
     if (targets.restricted.len > 0) {
         ph_outcome_add(delivery,
                        (struct ph_outcome){"discarded", recipient->address,
@@ -326,7 +351,7 @@ int ph_delivery_add_address(struct ph_delivery *delivery, struct ph_bytes addres
         rc = ph_delivery_look_for_room(delivery, address, resolved.targets, &reason);
     }
     rc = rc == PH_OK ? keep_recipient(delivery, address, &resolved, out_index, &reason) : rc;
-    if (rc == PH_ENOTFOUND && resolved.targets.owner.len == 0) {
+    if (rc == PH_ENOTFOUND && !ph_id_is_set(resolved.targets.owner)) {
         ph_outcome_refuse_unknown(delivery, address, reason.text);
     } else if (rc != PH_OK && rc != PH_EOVERQUOTA) {
         ph_outcome_refuse(delivery, address, resolved.targets.owner, reason.text);
@@ -351,7 +376,7 @@ int ph_delivery_add_target(struct ph_delivery *delivery, const struct ph_target 
 {
     struct ph_target one = *target;
     unsigned index;
-    return keep_recipient(delivery, target->user,
+    return keep_recipient(delivery, ph_delivery_name(delivery, target->user),
                           &(struct ph_resolved){.targets = {.list = &one, .count = 1, .owner = one.user}},
                           &index, err);
 }

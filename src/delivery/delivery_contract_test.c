@@ -10,7 +10,10 @@
 
 #include <cmocka.h>
 
+#include "account/ids.h"
+#include "base/local.h"
 #include "db/statement_ids.h"
+#include "delivery/expand/holders.h"
 #include "delivery/test_delivery.h"
 #include "mailbox/message/summary.h"
 #include "mailbox/view/view.h"
@@ -140,6 +143,46 @@ static void each_mailbox_gets_one_copy(void **state)
     ph_test_assert_newest(f, ALICE, message);
     ph_test_assert_newest(f, BOB, message);
     ph_test_assert_newest(f, CAROL, message);
+}
+
+static void a_recipient_is_the_account_that_had_the_address_at_rcpt(void **state)
+{
+    struct ph_test_delivery *f = *state;
+    const struct ph_bytes message = PH_BYTES("Subject: x\r\n\r\nbody\r\n");
+    struct ph_delivery *renamed = ph_test_begin(f, TO(ALICE));
+    struct ph_delivery *removed = ph_test_begin(f, TO(BOB));
+    assert_int_equal(
+        ph_id_rename(f->accounts, ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("ann@example.org"), PH_NO_ID, NULL),
+        PH_OK);
+    assert_int_equal(ph_id_end(f->accounts, ph_id_stored(PH_BYTES(BOB)), NULL), PH_OK);
+    ph_test_add_user(f, ALICE);
+    assert_int_equal(ph_delivery_write(renamed, message, NULL), PH_OK);
+    assert_int_equal(ph_delivery_write(removed, message, NULL), PH_OK);
+    assert_int_equal(ph_test_submit(renamed, &ph_test_trace), PH_OK);
+    assert_int_equal(ph_test_submit(removed, &ph_test_trace), PH_EUNAVAILABLE);
+    ph_delivery_free(&renamed);
+    ph_delivery_free(&removed);
+    assert_int_equal(ph_test_mail_list(&f->mail, ALICE, "INBOX", NULL, 0), 1); /* the first holder's id */
+    assert_int_equal(ph_test_mail_list(&f->mail, BOB, "INBOX", NULL, 0), 0);
+}
+
+static void a_kept_holder_follows_a_rename_and_ends_with_a_removal(void **state)
+{
+    struct ph_test_delivery *f = *state;
+    const struct ph_bytes tagged = PH_BYTES("Alice+tag@example.org");
+    const struct ph_bytes ann = PH_BYTES("ann@example.org");
+    PH_LOCAL_ARENA(arena);
+    assert_false(ph_id_is_set(ph_holder_of(f->accounts, '+', tagged, &arena)));
+    assert_int_equal(ph_id_rename(f->accounts, ph_id_stored(PH_BYTES(ALICE)), ann, PH_NO_ID, NULL), PH_OK);
+    ph_test_add_user(f, ALICE);
+    const struct ph_holder_path path = ph_holder_path(f->accounts, '+', tagged, &arena);
+    const struct ph_id first = ph_holder_first(f->accounts, &path);
+    const struct ph_id second = ph_holder_of(f->accounts, '+', tagged, &arena);
+    struct ph_bytes address = tagged;
+    assert_true(ph_holder_follow(f->accounts, &path, second, 0, &address) && ph_bytes_eq(address, tagged));
+    assert_true(ph_holder_follow(f->accounts, &path, first, 0, &address) && ph_bytes_eq(address, ann));
+    assert_int_equal(ph_id_end(f->accounts, second, NULL), PH_OK);
+    assert_false(ph_holder_follow(f->accounts, &path, second, 0, &address));
 }
 
 static void who_is_no_recipient(void **state)
@@ -410,6 +453,8 @@ int main(void)
         TEST(a_large_message_goes_through_a_file),
         TEST(a_submission_gets_date_and_message_id),
         TEST(each_mailbox_gets_one_copy),
+        TEST(a_recipient_is_the_account_that_had_the_address_at_rcpt),
+        TEST(a_kept_holder_follows_a_rename_and_ends_with_a_removal),
         TEST(who_is_no_recipient),
         TEST(the_postmaster_of_the_configuration_has_the_rest),
         TEST(one_recipient_costs_five_inserts_and_no_read),

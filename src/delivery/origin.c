@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/origin.h"
 
+#include "delivery/policy/rules.h"
+
 static const struct ph_entry_info entries[PH_ENTRY_COUNT] = {
     {.name = "unknown"},
 #define PH_ORIGIN_RULE(...)
@@ -26,6 +28,11 @@ bool ph_origin_proves_sender(unsigned entry, bool is_verified)
 {
     const unsigned of_entry = ph_entry_info(entry)->rules;
     return (of_entry & PH_ORIGIN_RELAYS) != 0 && (is_verified || (of_entry & PH_ORIGIN_LOGGED_IN) == 0);
+}
+
+struct ph_id ph_owner_of_domain(struct ph_bytes address)
+{
+    return ph_id_stored(ph_term_domain(address));
 }
 
 void ph_origins_put_table(struct ph_buf *out)

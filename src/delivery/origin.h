@@ -5,6 +5,7 @@
 #ifndef PH_DELIVERY_ORIGIN_H
 #define PH_DELIVERY_ORIGIN_H
 
+#include "base/id.h"
 #include "mailbox/mailbox.h"
 
 enum {
@@ -43,12 +44,19 @@ void ph_origins_put_table(struct ph_buf *out);
 
 struct ph_origin {
     enum ph_entry entry;
-    struct ph_bytes
-        account; /* who is responsible: a canonical user name, "uid:N" for a local program, or empty */
+    struct ph_id account; /* who is responsible: a user, "uid:N" for a local program, or nobody */
     struct ph_by
         by; /* the client, if any. Its `trace` is that of the message which caused this one, or NULL */
-    struct ph_bytes owner; /* delivery/outgoing/owner.h. Only a report sets it; otherwise it is the account */
+    struct ph_id owner; /* delivery/outgoing/owner.h. Only a report sets it; otherwise it is the account */
     bool has_proven_recipient; /* a report for the postmaster or for a proven sender; posters do not apply */
 };
+
+/* Returns the owner that stands for the domain of ADDRESS, or nobody if that has none. Its text is "@domain". */
+struct ph_id ph_owner_of_domain(struct ph_bytes address);
+
+static inline bool ph_owner_is_domain(struct ph_id owner)
+{
+    return ph_bytes_starts(owner.text, PH_BYTES("@"));
+}
 
 #endif

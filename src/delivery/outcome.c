@@ -26,9 +26,10 @@ static void write_outcome(struct ph_delivery *delivery, const struct ph_outcome 
     struct ph_by by = delivery->origin.by;
     const struct ph_access access = {.user = outcome->user, .is_administrator = true, .by = &by};
     const bool has_id = strcmp(outcome->event, "refused") != 0;
-    const struct ph_bytes domain = ph_domain_of(outcome->user.len > 0 ? outcome->user : outcome->to);
-    const bool has_other_owner =
-        ph_domain_of(outcome->owner).len > 0 && !ph_bytes_ieq(ph_domain_of(outcome->owner), domain);
+    const struct ph_bytes name = ph_delivery_name(delivery, outcome->user);
+    const struct ph_bytes domain = ph_domain_of(name.len > 0 ? name : outcome->to);
+    const struct ph_bytes owner_domain = ph_domain_of(ph_delivery_name(delivery, outcome->owner));
+    const bool has_other_owner = owner_domain.len > 0 && !ph_bytes_ieq(owner_domain, domain);
     const struct ph_history_event event = {
         .name = outcome->event,
         .user = outcome->user,
@@ -38,11 +39,11 @@ static void write_outcome(struct ph_delivery *delivery, const struct ph_outcome 
         .reason = outcome->reason,
         .recipient = outcome->recipient,
         .remote_host = "",
-        .owner = has_other_owner ? outcome->owner : PH_BYTES(""),
+        .owner = has_other_owner ? outcome->owner : PH_NO_ID,
         .ids = {outcome->id != NULL ? outcome->id : &delivery->id, 0, has_id ? 1 : 0},
     };
     PH_LOCAL_HEAP char *to =
-        outcome->to.len == 0 || ph_bytes_eq(outcome->to, outcome->user) ? NULL : ph_bytes_dup(outcome->to);
+        outcome->to.len == 0 || ph_bytes_eq(outcome->to, name) ? NULL : ph_bytes_dup(outcome->to);
     by.to = to;
     ph_history_tell(delivery->shared->options.mailboxes, &access, &event, NULL);
 }
@@ -57,46 +58,47 @@ void ph_outcome_add(struct ph_delivery *delivery, struct ph_outcome outcome)
 }
 
 /* LOCAL is an address in the local domain that the outcome concerns, or empty. */
-static void add_final(struct ph_delivery *delivery, const char *event, struct ph_bytes to,
-                      struct ph_bytes user, struct ph_bytes local, const char *reason)
+static void add_final(struct ph_delivery *delivery, const char *event, struct ph_bytes to, struct ph_id user,
+                      struct ph_bytes local, const char *reason)
 {
     if (strcmp(event, "refused") == 0) {
         ph_counting_refused(delivery, local);
     }
     struct ph_arena *arena = &delivery->arena;
     struct ph_outcome outcome = {
-        event, to, user, user.len > 0 ? PH_BYTES("INBOX") : user, .reason = reason, .is_final = true};
+        event,           to, user, ph_id_is_set(user) ? PH_BYTES("INBOX") : PH_BYTES(""), .reason = reason,
+        .is_final = true};
     if (delivery->outcomes.count >= WAITING_REFUSALS_MAX && !delivery->is_dry_run) {
         write_outcome(delivery, &outcome);
         return;
     }
     outcome.to = ph_arena_bytes(arena, to);
-    outcome.user = ph_arena_bytes(arena, user);
+    outcome.user = ph_id_copy(arena, user);
     outcome.reason = ph_arena_strdup(arena, ph_bytes_str(reason));
     ph_outcome_add(delivery, outcome);
 }
 
-void ph_outcome_refuse(struct ph_delivery *delivery, struct ph_bytes to, struct ph_bytes user,
+void ph_outcome_refuse(struct ph_delivery *delivery, struct ph_bytes to, struct ph_id user,
                        const char *reason)
 {
     delivery->outcomes.has_refusal = delivery->plan != NULL;
-    add_final(delivery, "refused", to, user, user, reason);
+    add_final(delivery, "refused", to, user, ph_delivery_name(delivery, user), reason);
 }
 
 void ph_outcome_refuse_unknown(struct ph_delivery *delivery, struct ph_bytes to, const char *reason)
 {
     delivery->outcomes.has_refusal = delivery->plan != NULL;
-    add_final(delivery, "refused", to, PH_BYTES(""), to, reason);
+    add_final(delivery, "refused", to, PH_NO_ID, to, reason);
 }
 
 void ph_delivery_note(struct ph_delivery *delivery, const char *event, struct ph_bytes to, const char *reason)
 {
     if (to.len > 0 || delivery->recipient_count == 0) {
-        struct ph_bytes owner = PH_BYTES("");
-        for (unsigned i = 0; i < delivery->recipient_count && owner.len == 0; i++) {
+        struct ph_id owner = PH_NO_ID;
+        for (unsigned i = 0; i < delivery->recipient_count && !ph_id_is_set(owner); i++) {
             owner = ph_bytes_eq(delivery->recipients[i].address, to) ? delivery->recipients[i].owner : owner;
         }
-        add_final(delivery, event, to, owner, owner, reason);
+        add_final(delivery, event, to, owner, ph_delivery_name(delivery, owner), reason);
         return;
     }
     ph_intake_read_message_id(delivery);

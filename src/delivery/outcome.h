@@ -11,8 +11,8 @@
 struct ph_outcome {
     const char
         *event; /* "refused", "discarded", "redirected", "queued", "forwarded", "held", "withheld", ... */
-    struct ph_bytes to;   /* the envelope recipient */
-    struct ph_bytes user; /* whose mailbox, forward or submission it concerns */
+    struct ph_bytes to; /* the envelope recipient */
+    struct ph_id user;  /* whose mailbox, forward or submission it concerns */
     struct ph_bytes mailbox;
     const char *recipient; /* where it is sent */
     const char *reason;
@@ -20,7 +20,7 @@ struct ph_outcome {
     const char *route_sender; /* of the queued message: see ph_queue_route_sender */
     bool is_final;            /* it holds even if the delivery fails */
     struct ph_outcome *next;
-    struct ph_bytes owner; /* the user or "@domain" that chose RECIPIENT, or PH_RULE_SITE for a journal */
+    struct ph_id owner; /* the user or "@domain" that chose RECIPIENT, or PH_RULE_SITE for a journal */
 };
 
 struct ph_outcomes {
@@ -40,7 +40,7 @@ const struct ph_outcome *ph_delivery_outcomes(const struct ph_delivery *delivery
 /* Notes OUTCOME, whose texts must live as long as the delivery. */
 void ph_outcome_add(struct ph_delivery *delivery, struct ph_outcome outcome);
 /* Notes that TO or USER did not get the message. The texts are copied. */
-void ph_outcome_refuse(struct ph_delivery *delivery, struct ph_bytes to, struct ph_bytes user,
+void ph_outcome_refuse(struct ph_delivery *delivery, struct ph_bytes to, struct ph_id user,
                        const char *reason);
 /* The same for an address of a local domain that does not exist. */
 void ph_outcome_refuse_unknown(struct ph_delivery *delivery, struct ph_bytes to, const char *reason);

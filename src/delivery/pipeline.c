@@ -9,11 +9,11 @@
  *
  * A delayed or quarantined message is only queued, with its recipients as they were named. It passes here again later (resume.h).
  */
+#include "base/local.h"
 #include "base/wait.h"
 #include "blob/leftovers.h"
 #include "db/reserve.h"
 #include "delivery/counting.h"
-#include "delivery/expand/former_holders.h"
 #include "delivery/filing/filing.h"
 #include "delivery/filing/script_threads.h"
 #include "delivery/filter/run.h"
@@ -50,6 +50,15 @@ static int apply_policy(struct ph_delivery *delivery)
                                                           : PH_OK;
 }
 
+static int postpone(struct ph_delivery *delivery)
+{
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        PH_TRY(ph_delivery_check_address(delivery, &delivery->recipients[i]));
+    }
+    ph_remotes_postpone(delivery);
+    return PH_OK;
+}
+
 static int admit(struct ph_delivery *delivery, const struct ph_trace *trace)
 {
     if (delivery->failure != PH_OK) {
@@ -60,15 +69,12 @@ static int admit(struct ph_delivery *delivery, const struct ph_trace *trace)
     }
     int rc = as_temporary(delivery, ph_intake_refresh(delivery));
     rc = rc == PH_OK ? ph_intake_accept_header(delivery) : rc;
-    rc = rc == PH_OK ? ph_former_check_bounce(delivery) : rc;
+    rc = rc == PH_OK ? ph_intake_check_bounce(delivery) : rc;
     if (rc != PH_OK) {
         return rc;
     }
-    if (ph_delivery_is_postponed(delivery)) {
-        ph_remotes_postpone(delivery);
-    } else {
-        rc = as_temporary(delivery, apply_policy(delivery));
-    }
+    rc = as_temporary(delivery,
+                      ph_delivery_is_postponed(delivery) ? postpone(delivery) : apply_policy(delivery));
     rc = rc == PH_OK ? ph_queued_copy_build(delivery, trace) : rc;
     return rc == PH_OK ? ph_intake_check_loops(delivery) : rc;
 }

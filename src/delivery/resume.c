@@ -6,11 +6,11 @@
 #include "delivery/resume.h"
 
 #include "account/domain_settings.h"
-#include "account/identity.h"
 #include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "delivery/delivery-private.h"
+#include "delivery/expand/holders.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/intake/sender.h"
 #include "delivery/policy/policy.h"
@@ -31,11 +31,12 @@ bool ph_delivery_needs_resuming(const struct ph_queue_message *message)
     return (message->marks & (PH_QUEUE_UNEXPANDED | PH_QUEUE_ROUTED)) != 0;
 }
 
-/* Checks that USER may still send as the local ADDRESS, which means the account that had it when MESSAGE was queued. */
+/* Checks that USER may still send as the local ADDRESS, which means the holder that it had when MESSAGE was queued. */
 static int check_address(struct ph_deliveries *deliveries, const struct ph_queue_message *message,
-                         struct ph_bytes user, struct ph_bytes address, struct ph_error *err)
+                         struct ph_id user, struct ph_bytes address, struct ph_error *err)
 {
     struct ph_accounts *accounts = deliveries->options.accounts;
+    const bool is_sender = ph_address_eq(address, ph_bytes_str(message->sender));
     PH_LOCAL_ARENA(arena);
     if (ph_address_canonical(address, &arena, &address, NULL) != PH_OK) {
         return PH_OK;
@@ -46,10 +47,16 @@ static int check_address(struct ph_deliveries *deliveries, const struct ph_queue
     if (found != PH_OK || ph_bytes_eq(base, ph_bytes_str(message->user))) {
         return found == PH_ENOTFOUND ? PH_OK : found;
     }
-    (void)ph_identity_follow(ph_accounts_states(accounts), address, message->queued_us, &arena, &address);
-    const int result = ph_valid_after_get(accounts, address) > message->queued_us / 1000000
-                           ? PH_EDENIED
-                           : ph_deliveries_check_sender(deliveries, user, address, &arena, err);
+    const struct ph_holder_path path =
+        ph_holder_path(accounts, deliveries->options.subaddress_separator, address, &arena);
+    const struct ph_id holder = !is_sender ? ph_holder_at(accounts, &path, message->queued_us, &arena)
+                                : ph_id_is_set(message->sender_holder) ? message->sender_holder
+                                                                       : ph_holder_first(accounts, &path);
+    (void)ph_holder_follow(accounts, &path, holder, message->queued_us, &address);
+    const int result =
+        ph_valid_after_get(accounts, ph_user_id(accounts, address)) > message->queued_us / 1000000
+            ? PH_EDENIED
+            : ph_deliveries_check_sender(deliveries, user, address, &arena, err);
     return result == PH_EDENIED
                ? ph_fail(err, result,
                          "the user may no longer send as %.160s, or that account was locked down",
@@ -62,10 +69,9 @@ int ph_delivery_check_queued_sender(struct ph_deliveries *deliveries, const stru
 {
     const struct ph_deliveries_options *options = &deliveries->options;
     const unsigned rules = ph_entry_info(message->origin.entry)->rules;
-    PH_LOCAL_ARENA(arena);
-    struct ph_bytes user = {0};
-    if ((rules & PH_ORIGIN_LOGGED_IN) == 0 || !ph_queued_user(options->accounts, message, &arena, &user) ||
-        user.len == 0) {
+    struct ph_id user = {0};
+    if ((rules & PH_ORIGIN_LOGGED_IN) == 0 || !ph_queued_user(options->accounts, message, &user) ||
+        !ph_id_is_set(user)) {
         return PH_OK;
     }
     PH_TRY(check_address(deliveries, message, user, ph_bytes_str(message->sender), err));
@@ -99,11 +105,11 @@ static void begin(struct run *run, struct ph_deliveries *deliveries)
     struct ph_address peer = {.family = PH_ADDRESS_IP};
     struct ph_origin origin = {.entry = (enum ph_entry)message->origin.entry,
                                .by.trace = message->origin.trace[0] == '\0' ? NULL : message->origin.trace};
-    if (!ph_queued_user(deliveries->options.accounts, message, arena, &origin.account)) {
-        origin.account = PH_BYTES("");
+    if (!ph_queued_user(deliveries->options.accounts, message, &origin.account)) {
+        origin.account = PH_NO_ID;
     }
     if (origin.entry == PH_ENTRY_REPORT) { /* see notice/report.c */
-        origin.owner = ph_bytes_str(ph_queue_owner(message));
+        origin.owner = ph_queue_owner_id(message);
         origin.has_proven_recipient = (marks & PH_QUEUE_SENDER_VERIFIED) != 0;
     }
     if (ph_network_parse(message->origin.client, &client, NULL) == PH_OK) {
@@ -168,7 +174,7 @@ static void add_recipient(struct run *run, unsigned number)
         return;
     }
     if (result == PH_OK || result == PH_ENOTFOUND) {
-        result = ph_delivery_add_queued_recipient(delivery, run->message, recipient->address, &index, &err);
+        result = ph_delivery_add_queued_recipient(delivery, run->message, recipient, &index, &err);
     }
     if (result == PH_EDENIED &&
         (delivery->refusal == PH_REFUSAL_BLOCKED || delivery->refusal == PH_REFUSAL_POSTER)) {

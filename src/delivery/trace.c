@@ -12,10 +12,10 @@ void ph_trace_put_return_path(struct ph_buf *out, struct ph_bytes sender)
     ph_buf_str(out, ">\r\n");
 }
 
-void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes user)
+void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes address)
 {
     ph_buf_str(out, "Delivered-To: ");
-    ph_idna_put_address(out, user);
+    ph_idna_put_address(out, address);
     ph_buf_str(out, "\r\n");
 }
 

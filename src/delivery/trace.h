@@ -17,7 +17,7 @@ enum {
 
 void ph_trace_put_return_path(struct ph_buf *out, struct ph_bytes sender);
 /* Delivered-To: by it a message that comes back is known (see delivery.h). */
-void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes user);
+void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes address);
 /* X-Original-To: an envelope recipient that led to the mailbox, as in Postfix. */
 void ph_trace_put_original_to(struct ph_buf *out, struct ph_bytes address);
 /* The user in its VALUE, of any octets, without the blanks and line ends around him: relays fold fields anew. */

@@ -69,13 +69,13 @@ static void read_forwarded_peer(struct MHD_Connection *connection, struct ph_add
     }
 }
 
-void ph_http_is_of(const struct ph_http_request *request, struct ph_bytes user)
+void ph_http_is_of(const struct ph_http_request *request, struct ph_id user)
 {
     struct ph_http_connection *connection = request->exchange->connection;
     ph_guest_name(connection->server->options.pool, &connection->guest, user, &request->peer);
 }
 
-bool ph_http_admit_user(const struct ph_http_request *request, struct ph_bytes user)
+bool ph_http_admit_user(const struct ph_http_request *request, struct ph_id user)
 {
     struct ph_http_connection *connection = request->exchange->connection;
     return ph_guest_admit_user(connection->server->options.pool, &connection->guest, user);
@@ -103,7 +103,8 @@ static struct ph_http_exchange *begin_exchange(struct ph_http_server *server,
     if (server->options.is_behind_proxy && ph_address_is_here(&exchange->request.peer)) {
         read_forwarded_peer(connection, &exchange->request.peer);
     }
-    exchange->connection->job.owners = ph_pool_owners_of(server->options.pool, &exchange->request.peer, NULL);
+    exchange->connection->job.owners =
+        ph_pool_owners_of(server->options.pool, &exchange->request.peer, PH_NO_ID);
     ph_spool_init(&exchange->content, server->options.spool_directory, PH_HTTP_CONTENT_MEMORY_BYTES, 0);
     return exchange;
 }

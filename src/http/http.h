@@ -16,6 +16,7 @@
 #include <sys/types.h>
 
 #include "base/buf.h"
+#include "base/id.h"
 #include "base/spool.h"
 #include "http/certificates.h"
 #include "net/address.h"
@@ -42,9 +43,9 @@ void ph_http_parameters(const struct ph_http_request *request,
 bool ph_http_is_gone(const struct ph_http_request *request);
 
 /* Whose the request is, for the list of connections. */
-void ph_http_is_of(const struct ph_http_request *request, struct ph_bytes user);
+void ph_http_is_of(const struct ph_http_request *request, struct ph_id user);
 /* Counts the request's connection for USER. Returns false if USER has too many connections. */
-bool ph_http_admit_user(const struct ph_http_request *request, struct ph_bytes user);
+bool ph_http_admit_user(const struct ph_http_request *request, struct ph_id user);
 
 enum { PH_HTTP_FIELDS_MAX = 8 };
 

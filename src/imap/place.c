@@ -2,8 +2,9 @@
 #include "imap/place.h"
 
 #include "account/address.h"
-#include "mailbox/acl/other_users.h"
+#include "mailbox/acl/owners.h"
 #include "mailbox/name.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/james_names.h"
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/spelling.h"
@@ -15,24 +16,32 @@ enum { NAME_MAX_BYTES = 16 + 3 * PH_ADDRESS_MAX + PH_MAILBOX_NAME_MAX };
 static struct ph_bytes without_james_namespace(struct ph_imap_session *session, struct ph_bytes name)
 {
     const struct ph_access access = ph_imap_access(session);
-    const struct ph_bytes converted = ph_james_name_parse(access.user, name, &session->arena);
+    const struct ph_bytes converted =
+        ph_james_name_parse(ph_owner_address(session->mailboxes, access.user), name, &session->arena);
     struct ph_mailbox mailbox;
     struct ph_error err = {0};
     if (ph_bytes_eq(converted, name)) {
         return name;
     }
-    const int result = ph_mailbox_open(session->james_mailboxes, &access, access.user, name, &session->arena,
-                                       &mailbox, &err);
+    const int result =
+        ph_mailbox_open(session->mailboxes, &access, access.user, name, &session->arena, &mailbox, &err);
     return result == PH_ENOTFOUND ? converted : name;
+}
+
+/* Returns false if NAME has no valid address. */
+static bool find_place(struct ph_imap_session *session, struct ph_bytes name, struct ph_imap_place *out_place)
+{
+    if (session->has_james_names) {
+        name = without_james_namespace(session, name);
+    }
+    return ph_owners_parse(session->mailboxes, ph_imap_user(session), name, &session->arena, &out_place->user,
+                           &out_place->name);
 }
 
 struct ph_imap_place ph_imap_place_of(struct ph_imap_session *session, struct ph_bytes name)
 {
     struct ph_imap_place place;
-    if (session->james_mailboxes != NULL) {
-        name = without_james_namespace(session, name);
-    }
-    ph_other_users_parse(ph_bytes_str(session->user), name, &session->arena, &place.user, &place.name);
+    (void)find_place(session, name, &place);
     return place;
 }
 
@@ -63,11 +72,11 @@ int ph_imap_open_made(struct ph_conn *conn, struct ph_imap_session *session, str
 
 struct ph_bytes ph_imap_name_of(struct ph_imap_session *session, const struct ph_mailbox *mailbox)
 {
-    if (ph_bytes_eq(mailbox->user, ph_bytes_str(session->user))) {
+    if (ph_id_eq(mailbox->user, ph_imap_user(session))) {
         return mailbox->name;
     }
     struct ph_buf name = PH_BUF(NAME_MAX_BYTES);
-    ph_other_users_put(&name, mailbox->user, mailbox->name);
+    ph_owners_put(session->mailboxes, &name, mailbox->user, mailbox->name);
     struct ph_bytes kept = ph_arena_bytes(&session->arena, ph_buf_view(&name));
     ph_buf_fini(&name);
     return kept;
@@ -75,7 +84,10 @@ struct ph_bytes ph_imap_name_of(struct ph_imap_session *session, const struct ph
 
 struct ph_bytes ph_imap_canonical(struct ph_imap_session *session, struct ph_bytes name)
 {
-    const struct ph_imap_place place = ph_imap_place_of(session, name);
+    struct ph_imap_place place;
+    if (!find_place(session, name, &place)) {
+        return name;
+    }
     struct ph_mailbox mailbox = {.user = place.user};
     return ph_mailbox_name_canonical(place.name, &session->arena, &mailbox.name, NULL) == PH_OK
                ? ph_imap_name_of(session, &mailbox)
@@ -87,7 +99,7 @@ struct ph_bytes ph_imap_resolve(struct ph_conn *conn, struct ph_imap_session *se
 {
     struct ph_bytes resolved;
     name = ph_imap_canonical(session, name);
-    return ph_mailbox_name_resolve(ph_imap_context_of(conn)->mailboxes, ph_bytes_str(session->user), name,
+    return ph_mailbox_name_resolve(ph_imap_context_of(conn)->mailboxes, ph_imap_user(session), name,
                                    &session->arena, &resolved, NULL) == PH_OK
                ? resolved
                : name;

@@ -9,7 +9,7 @@
 #include "imap/session.h"
 
 struct ph_imap_place {
-    struct ph_bytes user; /* whose it is */
+    struct ph_id user;    /* whose it is */
     struct ph_bytes name; /* as he knows it; empty: the level that stands for him, where no mailbox is */
 };
 

@@ -16,6 +16,7 @@
 #include "imap/frame.h"
 #include "imap/parse/parse.h"
 #include "imap/request.h"
+#include "mailbox/owner.h"
 #include "mailbox/separator.h"
 #include "net/conn_certificate.h"
 #include "net/login_proxy.h"
@@ -46,9 +47,8 @@ static enum ph_step service_open(struct ph_conn *conn)
     session->state = PH_IMAP_NOT_AUTHENTICATED;
     session->mode = PH_IMAP_MODE_COMMAND;
     session->separator = ph_mailboxes_separator(context->mailboxes);
-    if (ph_mailboxes_caps(context->mailboxes)->has_james_names) {
-        session->james_mailboxes = context->mailboxes;
-    }
+    session->mailboxes = context->mailboxes;
+    session->has_james_names = ph_mailboxes_caps(context->mailboxes)->has_james_names;
     session->opened_us = ph_mono_us(ph_conn_clock(conn));
     ph_arena_init(&session->arena, ARENA_BYTES);
     ph_conn_set_timeout(conn, login_timeout_ms(context));
@@ -518,7 +518,9 @@ static void log_session(struct ph_conn *conn, const struct ph_imap_session *sess
 {
     struct ph_log_line line;
     ph_conn_log(conn, &line, PH_LOG_INFO, "session");
-    ph_log_str(&line, "user", session->user == NULL ? "" : session->user);
+    ph_log_bytes(&line, "user",
+                 session->user == NULL ? PH_BYTES("")
+                                       : ph_owner_address(session->mailboxes, ph_imap_user(session)));
     ph_log_str(&line, "tls", ph_conn_tls_version(conn));
     ph_log_u64(&line, "fetched", session->fetched);
     ph_log_u64(&line, "appended", session->appended);

@@ -76,13 +76,13 @@ struct ph_imap_session {
     unsigned enabled; /* of enum ph_imap_enabled */
     bool owes_modseq; /* CONDSTORE was just enabled: send HIGHESTMODSEQ before the tagged response */
     char separator;   /* the store's, in mailbox names */
-    struct ph_mailboxes
-        *james_mailboxes; /* set if the keyspace is shared with James, whose names are then accepted */
+    struct ph_mailboxes *mailboxes;
+    bool has_james_names; /* the keyspace is shared with James, whose names are then accepted */
     unsigned error_count; /* after login, only consecutive errors count */
     uint64_t opened_us;
     uint64_t line_us; /* when the first octets of a command came that is not complete; 0: there is none */
 
-    char *user;      /* canonical; NULL for nobody */
+    char *user;      /* the text of the id; NULL for nobody */
     struct ph_by by; /* while somebody is logged in */
     struct ph_login *login;
 
@@ -203,9 +203,14 @@ static inline const struct ph_imap_context *ph_imap_context_of(struct ph_conn *c
     return ph_conn_context(conn);
 }
 
+static inline struct ph_id ph_imap_user(const struct ph_imap_session *session)
+{
+    return ph_id_stored(ph_bytes_str(session->user));
+}
+
 static inline struct ph_access ph_imap_access(const struct ph_imap_session *session)
 {
-    return (struct ph_access){.user = ph_bytes_str(session->user), .by = &session->by};
+    return (struct ph_access){.user = ph_imap_user(session), .by = &session->by};
 }
 
 static inline bool ph_imap_is_enabled(const struct ph_imap_session *session, enum ph_imap_enabled what)

@@ -54,10 +54,9 @@ struct ph_jmap_request {
     const struct ph_jmap *jmap;
     struct ph_by by;
     struct ph_access access;
-    struct ph_bytes owner; /* of the account at hand: jmap/core/accounts.h */
-    const char *account;   /* its id */
+    struct ph_id owner;  /* of the account at hand: jmap/core/accounts.h */
+    const char *account; /* its id */
     struct ph_jmap_credentials credentials;
-    uint64_t login_mark; /* of the account states, before the credentials were checked */
     struct ph_arena arena;
     unsigned capabilities;
     json_t *responses;
@@ -117,17 +116,16 @@ int ph_jmap_authorization_parse(const char *field, struct ph_jmap_authorization 
 struct ph_jmap_credentials ph_jmap_credentials_of(const struct ph_http_request *request);
 /* Who asks. PH_EDENIED: nobody known; PH_ELIMIT, PH_EBUSY, PH_EUNAVAILABLE. */
 int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials,
-                      struct ph_arena *arena, struct ph_bytes *out_user, const char **out_credential,
+                      struct ph_arena *arena, struct ph_id *out_user, const char **out_credential,
                       struct ph_error *err) PH_MUST_USE;
-/* Logs and counts a refused request of USER. */
+/* Logs and counts a refused request of the user NAME. */
 void ph_jmap_log_failed_login(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
-                              struct ph_bytes user, const struct ph_error *failure);
+                              struct ph_bytes name, const struct ph_error *failure);
 /* A name for these credentials of USER, who was let in by them, that holds for as long as they do. */
-int ph_jmap_mark(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials,
-                 struct ph_bytes user, struct ph_arena *arena, const char **out_mark,
-                 struct ph_error *err) PH_MUST_USE;
+int ph_jmap_mark(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials, struct ph_id user,
+                 struct ph_arena *arena, const char **out_mark, struct ph_error *err) PH_MUST_USE;
 /* PH_EDENIED: the credentials with that MARK were changed, revoked, or USER is gone. */
-int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const char *mark,
+int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_id user, const char *mark,
                        struct ph_error *err) PH_MUST_USE;
 /* What one user may have at one time. */
 enum ph_jmap_endpoint {
@@ -140,14 +138,15 @@ enum ph_jmap_endpoint {
     PH_JMAP_SOCKET,
 };
 /* Whether he may have one more; waits a moment for those that end. He leaves by ph_jmap_visitors_leave. */
-bool ph_jmap_enter(const struct ph_jmap *jmap, struct ph_bytes user,
-                   enum ph_jmap_endpoint endpoint) PH_MUST_USE;
-const char *ph_jmap_account_id(struct ph_bytes user, struct ph_arena *arena);
+bool ph_jmap_enter(const struct ph_jmap *jmap, struct ph_id user, enum ph_jmap_endpoint endpoint) PH_MUST_USE;
+/* Returns the present address of the request's user. */
+struct ph_bytes ph_jmap_user_name(const struct ph_jmap_request *request);
+const char *ph_jmap_account_id(const struct ph_jmap *jmap, struct ph_id user, struct ph_arena *arena);
 /* A new reference; NULL: the store does not answer. */
-json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request *request,
-                        struct ph_bytes user, struct ph_arena *arena);
+json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request *request, struct ph_id user,
+                        struct ph_arena *arena);
 /* Another whenever he would see another session; the arena's. */
-const char *ph_jmap_session_state(const struct ph_jmap *jmap, struct ph_bytes user, struct ph_arena *arena);
+const char *ph_jmap_session_state(const struct ph_jmap *jmap, struct ph_id user, struct ph_arena *arena);
 /* The capability with this URI; 0: none. */
 unsigned ph_jmap_find_capability(const char *uri);
 

@@ -31,7 +31,7 @@ int ph_view_check_numbers(struct ph_mailboxes *mailboxes, const struct ph_uuid *
                                                  : backend->check_uids_available(mailboxes, mailbox, err);
 }
 
-int ph_quota_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+int ph_quota_read_usage(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_usage *out_usage,
                         struct ph_error *err)
 {
     return mailboxes->backend->read_usage(mailboxes, user, out_usage, err);

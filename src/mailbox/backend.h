@@ -76,7 +76,7 @@ struct ph_mailbox_backend {
     int (*remove_mailbox)(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                           struct ph_error *err);
     /* Sum the messages and bytes in all mailboxes of USER. */
-    int (*read_usage)(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+    int (*read_usage)(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_usage *out_usage,
                       struct ph_error *err);
     /* List the messages of COUNT mailboxes (mailbox/email/roll.h). */
     int (*read_rolls)(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,

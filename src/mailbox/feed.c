@@ -89,14 +89,14 @@ static bool has_user(const void *item, const void *key)
     return ph_uuid_eq(&feed->user, key);
 }
 
-struct ph_uuid ph_feed_user_id(struct ph_bytes user)
+struct ph_uuid ph_feed_user_id(struct ph_id user)
 {
-    return ph_uuid_from_name(PH_BYTES("#feed"), user, PH_BYTES(""));
+    return ph_uuid_from_name(PH_BYTES("#feed"), user.text, PH_BYTES(""));
 }
 
 /* ---- Opening ---- */
 
-int ph_feed_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_feed_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                  void (*watch)(void *ctx), void *ctx, struct ph_feed **out_feed, struct ph_error *err)
 {
     int result = ph_rights_check_owner(access, user, err);
@@ -279,7 +279,7 @@ static void tell_user(struct ph_feeds *feeds, const struct ph_uuid *user, const 
     pthread_mutex_unlock(&feeds->lock);
 }
 
-void ph_feeds_tell_name(struct ph_feeds *feeds, struct ph_bytes user, const struct ph_feed_name *what)
+void ph_feeds_tell_name(struct ph_feeds *feeds, struct ph_id user, const struct ph_feed_name *what)
 {
     if (atomic_load(&feeds->count) > 0) {
         const struct ph_uuid id = ph_feed_user_id(user);

@@ -46,7 +46,7 @@ struct ph_feed;
 
 /* Calls WATCH once when there is something to take, on any thread, then not again before the next ph_feed_take. It must be
  * short and call nothing of this file. PH_EDENIED. */
-int ph_feed_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_feed_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                  void (*watch)(void *ctx), void *ctx, struct ph_feed **out_feed,
                  struct ph_error *err) PH_MUST_USE;
 /* Once this has returned WATCH is not being called. NULL inside is allowed. */
@@ -84,7 +84,7 @@ void ph_feed_add_name(struct ph_feed *feed, const struct ph_feed_name *what);
 void ph_feed_mark_all(struct ph_feed *feed);
 
 /* Returns the id that stands for USER in notifications. */
-struct ph_uuid ph_feed_user_id(struct ph_bytes user);
+struct ph_uuid ph_feed_user_id(struct ph_id user);
 
 /* ---- For news.c: what a plan has done ---- */
 
@@ -93,7 +93,7 @@ struct ph_feeds;
 struct ph_feeds *ph_feeds_new(void);
 void ph_feeds_free(struct ph_feeds **feeds);
 void ph_feeds_tell(struct ph_feeds *feeds, const struct ph_uuid *mailbox, enum ph_feed_event event);
-void ph_feeds_tell_name(struct ph_feeds *feeds, struct ph_bytes user, const struct ph_feed_name *name);
+void ph_feeds_tell_name(struct ph_feeds *feeds, struct ph_id user, const struct ph_feed_name *name);
 /* Report changes that another server announced. EVENTS is a set of enum ph_feed_event. */
 void ph_feeds_notify(struct ph_feeds *feeds, const struct ph_uuid *mailbox, unsigned events);
 void ph_feeds_notify_user(struct ph_feeds *feeds, const struct ph_uuid *user);

@@ -45,7 +45,8 @@ static int setup(void **state)
     ph_test_mail_init(&f->mail, engine);
     ph_buf_init(&f->text, 1 << 16);
     struct ph_access access = ph_test_mail_access(ALICE);
-    assert_int_equal(ph_feed_open(f->mail.mailboxes, &access, PH_BYTES(ALICE), on_news, f, &f->feed, &f->err),
+    assert_int_equal(ph_feed_open(f->mail.mailboxes, &access, ph_id_stored(PH_BYTES(ALICE)), on_news, f,
+                                  &f->feed, &f->err),
                      PH_OK);
     *state = f;
     return 0;
@@ -63,8 +64,8 @@ static int teardown(void **state)
 
 static void create(struct fixture *f, const char *user, const char *name)
 {
-    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator, ph_bytes_str(user),
-                                       ph_bytes_str(name), &f->err),
+    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator,
+                                       ph_id_stored(ph_bytes_str(user)), ph_bytes_str(name), &f->err),
                      PH_OK);
 }
 
@@ -148,17 +149,18 @@ static void test_names(void **state)
     struct ph_access access = ph_test_mail_access(ALICE);
     create(f, ALICE, "Work");
     create(f, BOB, "Other");
-    assert_int_equal(ph_mailbox_rename(f->mail.mailboxes, &access, PH_BYTES(ALICE), PH_BYTES("Work"),
+    assert_int_equal(ph_mailbox_rename(f->mail.mailboxes, &access, ph_id_stored(PH_BYTES(ALICE)),
+                                       PH_BYTES("Work"), PH_BYTES("Play"), &f->err),
+                     PH_OK);
+    assert_int_equal(ph_subscription_set(f->mail.mailboxes, &access, ph_id_stored(PH_BYTES(ALICE)),
+                                         PH_BYTES("Play"), true, &f->err),
+                     PH_OK);
+    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &access, ph_id_stored(PH_BYTES(ALICE)),
                                        PH_BYTES("Play"), &f->err),
                      PH_OK);
-    assert_int_equal(
-        ph_subscription_set(f->mail.mailboxes, &access, PH_BYTES(ALICE), PH_BYTES("Play"), true, &f->err),
-        PH_OK);
-    assert_int_equal(
-        ph_mailbox_delete(f->mail.mailboxes, &access, PH_BYTES(ALICE), PH_BYTES("Play"), &f->err), PH_OK);
-    assert_int_equal(
-        ph_mailbox_delete(f->mail.mailboxes, &access, PH_BYTES(ALICE), PH_BYTES("Play"), &f->err),
-        PH_ENOTFOUND);
+    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &access, ph_id_stored(PH_BYTES(ALICE)),
+                                       PH_BYTES("Play"), &f->err),
+                     PH_ENOTFOUND);
     assert_int_equal(atomic_load(&f->wakes), 1);
     assert_string_equal(taken(f), "+Work Work>Play ~Play -Play ");
 }
@@ -228,8 +230,8 @@ static void test_its_size_has_an_end(void **state)
     free(many);
     struct ph_access access = ph_test_mail_access(ALICE);
     for (unsigned i = 0; i <= PH_FEED_NAMES_MAX; i++) {
-        assert_int_equal(ph_subscription_set(f->mail.mailboxes, &access, PH_BYTES(ALICE), PH_BYTES("a"),
-                                             i % 2 == 0, &f->err),
+        assert_int_equal(ph_subscription_set(f->mail.mailboxes, &access, ph_id_stored(PH_BYTES(ALICE)),
+                                             PH_BYTES("a"), i % 2 == 0, &f->err),
                          PH_OK);
     }
     assert_non_null(strstr(taken(f), "overflow"));
@@ -241,8 +243,9 @@ static void test_only_whose_mailboxes_they_are(void **state)
     struct fixture *f = *state;
     struct ph_access access = ph_test_mail_access(BOB);
     struct ph_feed *feed = NULL;
-    assert_int_equal(ph_feed_open(f->mail.mailboxes, &access, PH_BYTES(ALICE), on_news, f, &feed, &f->err),
-                     PH_EDENIED);
+    assert_int_equal(
+        ph_feed_open(f->mail.mailboxes, &access, ph_id_stored(PH_BYTES(ALICE)), on_news, f, &feed, &f->err),
+        PH_EDENIED);
     assert_null(feed);
 }
 

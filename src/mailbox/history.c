@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "account/ids.h"
 #include "base/day_files.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
@@ -88,24 +89,35 @@ static void put_by(struct ph_log_line *line, const struct ph_access *access)
     }
 }
 
-static void put_who(struct ph_log_line *line, const struct ph_access *access,
-                    const struct ph_history_event *event)
+static void put_account(struct ph_log_line *line, const char *key, const char *id_key,
+                        struct ph_bytes address, struct ph_id user)
 {
-    ph_log_bytes(line, "user", event->user);
+    ph_log_bytes(line, key, address);
+    if (!ph_bytes_eq(address, user.text)) {
+        ph_log_bytes(line, id_key, user.text);
+    }
+}
+
+static void put_who(struct ph_log_line *line, struct ph_account_states *states,
+                    const struct ph_access *access, const struct ph_history_event *event)
+{
+    put_account(line, "user", "user_id",
+                event->address.len > 0 ? event->address : ph_id_address(states, event->user), event->user);
     ph_log_bytes(line, "mailbox", event->mailbox);
     if (event->to != NULL) {
-        ph_log_bytes(line, "to_user", event->to->user);
+        put_account(line, "to_user", "to_user_id", ph_id_address(states, event->to->user), event->to->user);
         ph_log_bytes(line, "to_mailbox", event->to->name);
     }
     put_by(line, access);
-    if (access->user.len > 0 && !ph_bytes_eq(access->user, event->user)) {
-        ph_log_bytes(line, "by", access->user);
+    if (ph_id_is_set(access->user) && !ph_id_eq(access->user, event->user)) {
+        put_account(line, "by", "by_id", ph_id_address(states, access->user), access->user);
     }
 }
 
 /* The same, from SAME or for it. Of a line that is nearly full it is not known whether all found room. */
-static void put_who_again(struct ph_log_line *line, const struct ph_access *access,
-                          const struct ph_history_event *event, struct ph_history_same *same)
+static void put_who_again(struct ph_log_line *line, struct ph_account_states *states,
+                          const struct ph_access *access, const struct ph_history_event *event,
+                          struct ph_history_same *same)
 {
     size_t from = line->len;
     if (same->text != NULL) {
@@ -113,7 +125,7 @@ static void put_who_again(struct ph_log_line *line, const struct ph_access *acce
         line->len += same->len;
         return;
     }
-    put_who(line, access, event);
+    put_who(line, states, access, event);
     if (line->len <= SAME_LINE_MAX) {
         same->len = line->len - from;
         same->text = ph_alloc(same->len);
@@ -128,21 +140,22 @@ void ph_history_same_fini(struct ph_history_same *same)
 }
 
 static void put_head(struct ph_log_line *line, const struct ph_history *history,
-                     const struct ph_access *access, const struct ph_history_event *event)
+                     struct ph_account_states *states, const struct ph_access *access,
+                     const struct ph_history_event *event)
 {
     ph_log_begin(line, &history->log, PH_LOG_INFO, event->name);
     if (event->same != NULL) {
-        put_who_again(line, access, event, event->same);
+        put_who_again(line, states, access, event, event->same);
     } else {
-        put_who(line, access, event);
+        put_who(line, states, access, event);
     }
     if (event->has_sender) {
         ph_log_bytes(line, "sender", event->sender);
     }
     if (event->recipient != NULL) {
         ph_log_str(line, "recipient", event->recipient);
-        if (event->owner.len > 0) {
-            ph_log_bytes(line, "owner", event->owner);
+        if (ph_id_is_set(event->owner)) {
+            put_account(line, "owner", "owner_id", ph_id_address(states, event->owner), event->owner);
         }
         if (event->remote_host[0] != '\0') {
             ph_log_str(line, "remote", event->remote_host);
@@ -207,7 +220,7 @@ void ph_history_tell(struct ph_mailboxes *mailboxes, const struct ph_access *acc
         return;
     }
     struct ph_log_line head;
-    put_head(&head, history, access, event);
+    put_head(&head, history, ph_mailboxes_account_states(mailboxes), access, event);
     size_t size = head.len + event->ids.count * (PH_UUID_TEXT_LEN + 3) + 32;
     if (plan == NULL) {
         char *out = size <= sizeof head.text ? head.text : ph_alloc(size);

@@ -6,6 +6,9 @@
  *     {"time":"2026-01-31T12:00:00.000Z","level":"info","event":"deleted","user":"alice@example.org","mailbox":"INBOX",
  *      "protocol":"pop3","session":17,"remote":"192.0.2.1:50110","messages":["f5ba2a10-dc4a-11f0-8000-000000000001"]}
  *
+ * "user", "to_user", "by" and "owner" are addresses as they were then. If the account's id has another text, it follows as "user_id",
+ * and so on.
+ *
  * A line is written once the change is durable (or may be: of a write whose outcome is unknown). Of a message, it has only the Message-ID and
  * the address in From.
  * Where no history is kept (mailboxes->history is NULL) nothing here does anything. Threads: any.
@@ -41,8 +44,8 @@ struct ph_history_same {
 void ph_history_same_fini(struct ph_history_same *same);
 
 struct ph_history_event {
-    const char *name; /* "stored", "read", "copied", "moved", "deleted", "refused", or an outbound result */
-    struct ph_bytes user;        /* whose mailbox it is */
+    const char *name;  /* "stored", "read", "copied", "moved", "deleted", "refused", or an outbound result */
+    struct ph_id user; /* whose mailbox it is */
     struct ph_bytes mailbox;     /* its name */
     const struct ph_mailbox *to; /* of a copy or a move; else NULL */
     uint64_t size;               /* octets; 0: not said */
@@ -53,7 +56,8 @@ struct ph_history_event {
     const char *remote_host; /* of outbound mail; may be empty */
     struct ph_history_ids ids;
     struct ph_history_same *same; /* NULL: of a line by itself */
-    struct ph_bytes owner; /* the user or "@domain" in another domain that chose RECIPIENT; else empty */
+    struct ph_id owner;      /* the user or "@domain" in another domain that chose RECIPIENT; else empty */
+    struct ph_bytes address; /* shown for USER; empty: their present one */
 };
 
 /* Writes EVENT once PLAN is done; PLAN NULL: now. ACCESS says by whom. */

@@ -15,6 +15,7 @@
 #include "mailbox/maildrop/lock.h"
 #include "mailbox/maildrop/turns.h"
 #include "mailbox/message/copy.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/path_cache.h"
 #include "mailbox/uid_policy.h"
 #include "mailbox/user/vacation.h"
@@ -84,21 +85,39 @@ struct ph_mailboxes {
 
 /* Finds USER's mailbox NAME (canonical). An INBOX that has no row yet has its id all the same, and *OUT_EXISTS says
  * false; any other is PH_ENOTFOUND. */
-int ph_mailbox_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_mailbox_find(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                     struct ph_mailbox_row *out_row, bool *out_exists, struct ph_error *err) PH_MUST_USE;
 
 /* The same, for who is to see what other nodes did: deletions, other names. */
-int ph_mailbox_find_now(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_mailbox_find_now(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                         struct ph_mailbox_row *out_row, bool *out_exists, struct ph_error *err) PH_MUST_USE;
 
 /* Whether ACCESS may make, or move, a mailbox with USER's NAME (canonical): others need the right to create in the nearest
  * mailbox above it. Returns that mailbox's id. In a shared mailbox, INBOX counts as being above every other name. */
-int ph_mailbox_check_parent(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes user, struct ph_bytes name, struct ph_uuid *out_parent,
-                            bool *out_has_parent, struct ph_error *err) PH_MUST_USE;
+int ph_mailbox_check_parent(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                            struct ph_bytes name, struct ph_uuid *out_parent, bool *out_has_parent,
+                            struct ph_error *err) PH_MUST_USE;
+
+/* Derives the id of USER's mailbox NAME from the account's seed (ph_id_seed). */
+struct ph_uuid ph_mailbox_derive_id(const struct ph_mailboxes *mailboxes, struct ph_bytes name_space,
+                                    struct ph_id user, struct ph_bytes name);
+/* Returns PH_EUNAVAILABLE if the account of USER is being removed, or its id is not current. Call it after the mailbox was looked up. */
+int ph_mailbox_check_owner(const struct ph_mailboxes *mailboxes, struct ph_id user,
+                           struct ph_error *err) PH_MUST_USE;
+/* Only the second of these checks. */
+int ph_mailbox_check_current(const struct ph_mailboxes *mailboxes, struct ph_id user,
+                             struct ph_error *err) PH_MUST_USE;
+/* Reports whether the account of USER is known to have been removed. In a keyspace shared with James, none is. */
+bool ph_owner_has_ended(const struct ph_mailboxes *mailboxes, struct ph_id user);
+
+/* The caches that ph_mailboxes_forget_user and ph_mailboxes_note_change drop. */
+void ph_scripts_forget_cached(struct ph_mailboxes *mailboxes, struct ph_id user);
+void ph_scripts_forget_all_cached(struct ph_mailboxes *mailboxes);
+void ph_scripts_note_change(struct ph_mailboxes *mailboxes, struct ph_id user);
+void ph_vacation_forget_cached(struct ph_mailboxes *mailboxes);
 
 /* The row of a mailbox that is made now. */
-void ph_mailbox_row_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+void ph_mailbox_row_new(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                         struct ph_mailbox_row *out_row);
 
 /* Another id for ROW, where that which its name gives is a mailbox's that had this name once and was renamed. */
@@ -106,7 +125,7 @@ int ph_mailbox_choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *
                          struct ph_error *err) PH_MUST_USE;
 
 /* Reports whether all servers derive the same UIDVALIDITY for a new mailbox of USER. */
-bool ph_mailbox_has_agreed_uid_validity(const struct ph_mailboxes *mailboxes, struct ph_bytes user);
+bool ph_mailbox_has_agreed_uid_validity(const struct ph_mailboxes *mailboxes, struct ph_id user);
 
 /* Adds to PLAN that what is written of a mailbox that goes, and of a user who does, goes too: mailbox/tree/uses.h, mailbox/tree/metadata.h. */
 int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
@@ -154,8 +173,8 @@ int ph_message_rows_open(struct ph_mailboxes *mailboxes, const struct ph_message
 void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                     struct ph_plan *plan);
 /* ph_mailbox_create for mail that had a mailbox of that name: the name may be any, and nobody gets rights by the parent's list, who may have had none. */
-int ph_mailbox_create_again(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
+int ph_mailbox_create_again(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                            struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 
 /* Adds to PLAN what makes the message of SOURCE, which is complete, appear in MAILBOX too, with KEPT. OUT_NUMBERS as in
  * struct ph_append. The new row is later than SOURCE and than REPLACED, a row that MAILBOX has of it (or NULL), whatever the clock says. */

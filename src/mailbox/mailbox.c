@@ -15,7 +15,7 @@
 #include "mailbox/tree/spelling.h"
 #include "mailbox/tree/uses.h"
 
-int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_bytes name, struct ph_arena *arena, struct ph_mailbox *out_mailbox,
                     struct ph_error *err)
 {
@@ -28,7 +28,7 @@ int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     bool exists;
     result = ph_rights_find_now(mailboxes, access, user, canonical, 0, &row, &exists, err);
     if (result == PH_OK) {
-        *out_mailbox = (struct ph_mailbox){row.id, ph_arena_bytes(arena, user), canonical, row.uid_validity};
+        *out_mailbox = (struct ph_mailbox){row.id, ph_id_copy(arena, user), canonical, row.uid_validity};
     }
     return result;
 }
@@ -36,7 +36,7 @@ int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 /* ---- Making ---- */
 
 /* USES NULL: nothing is said of what it is for. */
-static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                   struct ph_bytes name, const unsigned *uses, bool is_new, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -81,28 +81,29 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
         }
     }
     if (result == PH_ECONFLICT) {
+        const struct ph_bytes address = ph_owner_address(mailboxes, user);
         struct ph_bytes shown = ph_mailbox_name_shown(canonical, ph_mailboxes_separator(mailboxes), &arena);
         (void)ph_fail(err, result, "mailbox %.*s of %.*s already exists", (int)shown.len,
-                      (const char *)shown.ptr, (int)user.len, (const char *)user.ptr);
+                      (const char *)shown.ptr, (int)address.len, (const char *)address.ptr);
     }
     ph_arena_fini(&arena);
     return result;
 }
 
-int ph_mailbox_create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, struct ph_error *err)
 {
     return create(mailboxes, access, user, name, NULL, true, err);
 }
 
-int ph_mailbox_create_again(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
+int ph_mailbox_create_again(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                            struct ph_bytes name, struct ph_error *err)
 {
     return create(mailboxes, access, user, name, NULL, false, err);
 }
 
-int ph_mailbox_create_for(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                          struct ph_bytes user, struct ph_bytes name, unsigned uses, struct ph_error *err)
+int ph_mailbox_create_for(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                          struct ph_bytes name, unsigned uses, struct ph_error *err)
 {
     return create(mailboxes, access, user, name, &uses, true, err);
 }
@@ -125,7 +126,7 @@ static int list_other(const struct ph_mailbox_row *row, void *ctx)
     return listing->each(&mailbox, listing->ctx);
 }
 
-int ph_mailbox_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx, struct ph_error *err)
 {
     int result = ph_rights_check_owner(access, user, err);

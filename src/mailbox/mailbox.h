@@ -10,6 +10,7 @@
 #ifndef PH_MAILBOX_MAILBOX_H
 #define PH_MAILBOX_MAILBOX_H
 
+#include "base/id.h"
 #include "blob/blob.h"
 #include "mailbox/caps.h"
 #include "net/address.h"
@@ -83,39 +84,39 @@ struct ph_by {
 
 /* On whose behalf something is done. Every entry point takes one; PH_EDENIED where it may not. */
 struct ph_access {
-    struct ph_bytes user;   /* canonical name of the authenticated user */
+    struct ph_id user;      /* the authenticated user */
     bool is_administrator;  /* the command line, delivery */
     const struct ph_by *by; /* NULL: the server itself, or its administrator */
 };
 
 struct ph_mailbox {
     struct ph_uuid id;
-    struct ph_bytes user; /* whose it is */
+    struct ph_id user;    /* whose it is */
     struct ph_bytes name; /* both the arena's that it was opened with */
     uint32_t uid_validity;
 };
 
 /* PH_ENOTFOUND. INBOX of any user is found as if it existed. */
-int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_bytes name, struct ph_arena *arena, struct ph_mailbox *out_mailbox,
                     struct ph_error *err) PH_MUST_USE;
 /* PH_ECONFLICT where it exists, PH_EINVALID for a name that breaks the rules (empty, control characters, longer than 255 octets, not UTF-8, empty levels). */
-int ph_mailbox_create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 /* With all messages in it. PH_ENOTFOUND. INBOX can only be emptied, not deleted: PH_EDENIED. Of two names that a race has left a mailbox
  * only this one goes, and no message. PH_EUNAVAILABLE also where one datacenter does not answer. */
-int ph_mailbox_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 /* The same of one without messages; PH_ECONFLICT where it has some. */
-int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
+int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                            struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 /* Calls EACH for every mailbox of USER, INBOX first; stops with its result where that is not 0. */
-int ph_mailbox_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
                     struct ph_error *err) PH_MUST_USE;
 /* All mailboxes of a user who is removed. admin/account/account_data.h removes the other data. */
-int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                          struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                          struct ph_error *err) PH_MUST_USE;
 
 /* ---- Messages ---- */
 
@@ -173,7 +174,7 @@ void ph_append_add_preview(struct ph_append *append, const struct ph_part *root,
 /* Adds to PLAN what makes the message appear in USER's mailbox NAME; PH_ENOTFOUND where that does not exist and is
  * not to be made, PH_EOVERQUOTA where the account is full: a plan that is then not submitted goes to ph_quota_give_back. Nothing is visible before the plan is done. A mailbox other than INBOX that is deleted meanwhile
  * stands again with this message in it: what was acknowledged is not lost. */
-int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, const struct ph_append *message, struct ph_plan *plan,
                       struct ph_error *err) PH_MUST_USE;
 

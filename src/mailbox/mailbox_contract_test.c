@@ -175,8 +175,8 @@ static void assert_mailboxes(struct ph_test_mail *mail, const char *user, const 
 {
     struct ph_error err = {0};
     struct ph_buf names = PH_BUF(1024);
-    assert_int_equal(ph_mailbox_list(mail->mailboxes, &ph_test_mail_administrator, ph_bytes_str(user),
-                                     add_name, &names, &err),
+    assert_int_equal(ph_mailbox_list(mail->mailboxes, &ph_test_mail_administrator,
+                                     ph_id_stored(ph_bytes_str(user)), add_name, &names, &err),
                      PH_OK);
     assert_string_equal(ph_buf_cstr(&names), expected);
     ph_buf_fini(&names);
@@ -185,14 +185,14 @@ static void assert_mailboxes(struct ph_test_mail *mail, const char *user, const 
 static int create(struct ph_test_mail *mail, const char *name)
 {
     struct ph_error err = {0};
-    return ph_mailbox_create(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    return ph_mailbox_create(mail->mailboxes, &ph_test_mail_administrator, ph_id_stored(PH_BYTES(ALICE)),
                              ph_bytes_str(name), &err);
 }
 
 static int delete (struct ph_test_mail *mail, const char *name)
 {
     struct ph_error err = {0};
-    return ph_mailbox_delete(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    return ph_mailbox_delete(mail->mailboxes, &ph_test_mail_administrator, ph_id_stored(PH_BYTES(ALICE)),
                              ph_bytes_str(name), &err);
 }
 
@@ -245,8 +245,9 @@ static void inbox_exists_and_cannot_be_deleted(void **state)
     ph_test_mail_open(mail, ALICE, "INBOX", &after);
     assert_true(ph_uuid_eq(&before.id, &after.id));
     assert_int_equal(delete (mail, "inbox"), PH_EDENIED);
-    assert_int_equal(ph_mailbox_open(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                     PH_BYTES("Other"), &mail->arena, &after, &err),
+    assert_int_equal(ph_mailbox_open(mail->mailboxes, &ph_test_mail_administrator,
+                                     ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Other"), &mail->arena, &after,
+                                     &err),
                      PH_ENOTFOUND);
 }
 
@@ -329,7 +330,8 @@ static void a_message_for_a_mailbox_deleted_meanwhile_is_not_lost(void **state)
     if (!ph_db_traits(mail->store.db)->is_local) { /* it reappears when no more can be in flight */
         struct ph_test_nodes nodes = {.mail = *mail};
         struct ph_test_node *later = ph_test_node_start(&nodes, INT64_C(600) * 1000 * 1000);
-        assert_int_equal(ph_catalog_settle(later->mailboxes, PH_BYTES(ALICE), NULL, &err), PH_OK);
+        assert_int_equal(ph_catalog_settle(later->mailboxes, ph_id_stored(PH_BYTES(ALICE)), NULL, &err),
+                         PH_OK);
         ph_test_node_stop(later);
     }
     assert_int_equal(ph_test_mail_list(mail, ALICE, "Work", NULL, 0), 1);
@@ -426,8 +428,8 @@ static void *delete_work(void *ctx)
 {
     struct ph_test_mail *mail = ctx;
     struct ph_error err = {0};
-    intptr_t result = ph_mailbox_delete(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                        PH_BYTES("Work"), &err);
+    intptr_t result = ph_mailbox_delete(mail->mailboxes, &ph_test_mail_administrator,
+                                        ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Work"), &err);
     return (void *)result; /* NOLINT(performance-no-int-to-ptr) */
 }
 
@@ -446,8 +448,8 @@ static void what_comes_into_a_mailbox_that_is_being_deleted_goes_too(void **stat
     struct ph_plan plan;
     pthread_t thread;
     void *result;
-    assert_int_equal(ph_mailbox_create(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                       PH_BYTES("Work"), &err),
+    assert_int_equal(ph_mailbox_create(mail->mailboxes, &ph_test_mail_administrator,
+                                       ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Work"), &err),
                      PH_OK);
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "Work", HEADER, BODY, NULL), PH_OK);
     ph_plan_init(&plan, &mail->arena);
@@ -461,8 +463,9 @@ static void what_comes_into_a_mailbox_that_is_being_deleted_goes_too(void **stat
     pthread_join(thread, &result);
     assert_null(result);
     assert_int_equal(ph_blob_open(mail->blobs, &message.body_blob, &reader, &err), PH_ENOTFOUND);
-    assert_int_equal(ph_mailbox_open(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                     PH_BYTES("Work"), &mail->arena, &mailbox, &err),
+    assert_int_equal(ph_mailbox_open(mail->mailboxes, &ph_test_mail_administrator,
+                                     ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Work"), &mail->arena, &mailbox,
+                                     &err),
                      PH_ENOTFOUND);
 }
 
@@ -474,13 +477,15 @@ static void everything_of_a_user_goes_and_nothing_of_another(void **state)
     deliver_to_both(mail, &message);
     assert_int_equal(create(mail, "Work"), PH_OK);
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "Work", HEADER, BODY, NULL), PH_OK);
-    assert_int_equal(
-        ph_mailbox_delete_all(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE), &err), PH_OK);
+    assert_int_equal(ph_mailbox_delete_all(mail->mailboxes, &ph_test_mail_administrator,
+                                           ph_id_stored(PH_BYTES(ALICE)), &err),
+                     PH_OK);
     assert_mailboxes(mail, ALICE, "INBOX ");
     assert_int_equal(ph_test_mail_list(mail, ALICE, "INBOX", NULL, 0), 0);
     assert_int_equal(ph_test_mail_list(mail, BOB, "INBOX", NULL, 0), 1);
-    assert_int_equal(
-        ph_mailbox_delete_all(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE), &err), PH_OK);
+    assert_int_equal(ph_mailbox_delete_all(mail->mailboxes, &ph_test_mail_administrator,
+                                           ph_id_stored(PH_BYTES(ALICE)), &err),
+                     PH_OK);
 }
 
 /* ---- Rights ---- */
@@ -503,7 +508,7 @@ static void nobody_else_may_do_anything(void **state)
     struct ph_mailbox inbox;
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "INBOX", HEADER, BODY, &id), PH_OK);
     ph_test_mail_open(mail, ALICE, "INBOX", &inbox);
-    const struct ph_bytes alice = PH_BYTES(ALICE);
+    const struct ph_id alice = ph_id_stored(PH_BYTES(ALICE));
     const struct ph_bytes name = PH_BYTES("INBOX");
     for (size_t i = 0; i < sizeof strangers / sizeof strangers[0]; i++) {
         const struct ph_access *who = &strangers[i];

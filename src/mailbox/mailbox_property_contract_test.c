@@ -87,9 +87,9 @@ static void check_mailbox(struct model *model, unsigned user, unsigned box)
     struct ph_mailbox mailbox;
     struct check *check = calloc(1, sizeof *check);
     *check = (struct check){.model = model, .user = user, .box = box};
-    int result =
-        ph_mailbox_open(model->mail.mailboxes, &ph_test_mail_administrator, ph_bytes_str(users[user]),
-                        ph_bytes_str(boxes[box]), &model->mail.arena, &mailbox, &err);
+    int result = ph_mailbox_open(model->mail.mailboxes, &ph_test_mail_administrator,
+                                 ph_id_stored(ph_bytes_str(users[user])), ph_bytes_str(boxes[box]),
+                                 &model->mail.arena, &mailbox, &err);
     bool is_there = box == 0 || model->exists[user][box];
     assert_int_equal(result, is_there ? PH_OK : PH_ENOTFOUND);
     if (is_there) {
@@ -199,8 +199,8 @@ static void create_one(struct model *model)
     struct ph_error err = {0};
     unsigned u = pick(model, USERS);
     unsigned b = pick(model, BOXES);
-    int result = ph_mailbox_create(model->mail.mailboxes, &ph_test_mail_administrator, ph_bytes_str(users[u]),
-                                   ph_bytes_str(boxes[b]), &err);
+    int result = ph_mailbox_create(model->mail.mailboxes, &ph_test_mail_administrator,
+                                   ph_id_stored(ph_bytes_str(users[u])), ph_bytes_str(boxes[b]), &err);
     assert_int_equal(result, model->exists[u][b] ? PH_ECONFLICT : PH_OK);
     model->exists[u][b] = true;
 }
@@ -210,8 +210,8 @@ static void delete_one(struct model *model)
     struct ph_error err = {0};
     unsigned u = pick(model, USERS);
     unsigned b = pick(model, BOXES);
-    int result = ph_mailbox_delete(model->mail.mailboxes, &ph_test_mail_administrator, ph_bytes_str(users[u]),
-                                   ph_bytes_str(boxes[b]), &err);
+    int result = ph_mailbox_delete(model->mail.mailboxes, &ph_test_mail_administrator,
+                                   ph_id_stored(ph_bytes_str(users[u])), ph_bytes_str(boxes[b]), &err);
     assert_int_equal(result, b == 0 ? PH_EDENIED : model->exists[u][b] ? PH_OK : PH_ENOTFOUND);
     if (result == PH_OK) {
         model->exists[u][b] = false;

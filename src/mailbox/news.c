@@ -200,7 +200,7 @@ void ph_news_deleted(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const
 struct naming {
     struct ph_plan_hook hook;
     struct ph_mailboxes *mailboxes;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_feed_name name;
 };
 
@@ -215,7 +215,7 @@ static void tell_name(struct ph_plan *plan, struct ph_plan_hook *hook, int resul
     }
 }
 
-void ph_news_named(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
+void ph_news_named(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_id user,
                    const struct ph_feed_name *name)
 {
     if (ph_mailbox_name_is_inbox(name->name) && name->change != PH_FEED_SUBSCRIPTION) {
@@ -224,7 +224,7 @@ void ph_news_named(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct 
     struct naming *naming = ph_arena_zalloc(plan->arena, sizeof *naming);
     naming->hook.done = tell_name;
     naming->mailboxes = mailboxes;
-    naming->user = ph_arena_bytes(plan->arena, user);
+    naming->user = ph_id_copy(plan->arena, user);
     naming->name = (struct ph_feed_name){name->change, ph_arena_bytes(plan->arena, name->name),
                                          ph_arena_bytes(plan->arena, name->old_name)};
     ph_plan_hook_add(plan, &naming->hook);

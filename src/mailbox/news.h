@@ -38,7 +38,7 @@ void ph_news_repaired(struct ph_mailboxes *mailboxes, struct ph_plan *plan, cons
 /* With all that is in it. */
 void ph_news_deleted(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const struct ph_uuid *mailbox);
 /* A name of USER's mailboxes. INBOX is always there: nothing is told of it but subscriptions. */
-void ph_news_named(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
+void ph_news_named(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_id user,
                    const struct ph_feed_name *name);
 
 #endif

@@ -608,9 +608,9 @@ static void a_copy_that_broke_off_before_the_lists_is_made_by_the_next(void **st
     struct ph_message_state second;
     struct ph_plan plan;
     size_t done;
-    assert_int_equal(
-        ph_mailbox_create(f->mail.mailboxes, access, PH_BYTES(PH_TEST_NODES_USER), PH_BYTES("Work"), &f->err),
-        PH_OK);
+    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, access, ph_id_stored(PH_BYTES(PH_TEST_NODES_USER)),
+                                       PH_BYTES("Work"), &f->err),
+                     PH_OK);
     ph_test_mail_open(&f->mail, PH_TEST_NODES_USER, "Work", &work);
     assert_int_equal(ph_test_mail_deliver(&f->mail, PH_TEST_NODES_USER, "INBOX", PH_TEST_NODES_HEADER,
                                           PH_TEST_NODES_BODY, &id),
@@ -642,7 +642,7 @@ static void a_message_goes_where_the_name_leads_now(void **state)
 {
     struct ph_test_nodes *f = *state;
     const struct ph_access *access = &ph_test_mail_administrator;
-    const struct ph_bytes user = PH_BYTES(PH_TEST_NODES_USER);
+    const struct ph_id user = ph_id_stored(PH_BYTES(PH_TEST_NODES_USER));
     struct ph_test_node *other = ph_test_node_start(f, 0);
     struct ph_mailbox known;
     struct ph_uuid id;
@@ -663,7 +663,7 @@ static void a_removed_user_leaves_no_mail_under_an_inbox_without_name(void **sta
 {
     struct ph_test_nodes *f = *state;
     const struct ph_access *access = &ph_test_mail_administrator;
-    const struct ph_bytes user = PH_BYTES(PH_TEST_NODES_USER);
+    const struct ph_id user = ph_id_stored(PH_BYTES(PH_TEST_NODES_USER));
     struct ph_test_node *other = ph_test_node_start(f, 0);
     ph_test_nodes_deliver(f);
     ph_test_nodes_deliver(f);

@@ -121,7 +121,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->scripts = ph_scripts_new(mailboxes);
     /* Fill these caches now, so that the first delivery needs no extra reads. */
     (void)ph_quota_is_in_use(mailboxes);
-    (void)ph_vacation_is_on(mailboxes, PH_BYTES(""));
+    (void)ph_vacation_is_on(mailboxes, PH_NO_ID);
     if (options->text_index_path != NULL) {
         mailboxes->texts =
             ph_text_index_new(mailboxes, options->text_index_path, options->text_index_percent);

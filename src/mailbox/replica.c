@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/tree/uid_validity.h"
-#include "mailbox/user/move-private.h"
 #include "mailbox/user/script_layout.h"
 #include "store/mailbox/expunged.h"
 
@@ -150,7 +149,7 @@ void ph_replica_forget_names(struct ph_replica *replica)
     ph_path_cache_clear(replica->mailboxes->paths);
 }
 
-struct ph_uuid ph_replica_inbox_id(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
+struct ph_uuid ph_replica_inbox_id(const struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     return ph_mailbox_derive_id(mailboxes, PH_BYTES("#private"), user, PH_BYTES("INBOX"));
 }
@@ -165,7 +164,7 @@ int ph_replica_reload_counters(struct ph_mailboxes *mailboxes, struct ph_error *
     return ph_uid_validity_start(mailboxes, err);
 }
 
-int ph_replica_plan_scripts(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_replica_plan_scripts(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                             struct ph_error *err)
 {
     const struct ph_access access = {.user = user, .is_administrator = true};
@@ -175,10 +174,11 @@ int ph_replica_plan_scripts(struct ph_mailboxes *mailboxes, struct ph_bytes user
     ph_plan_init(&catalog.plan, plan->arena);
     int result = ph_scripts_list(mailboxes, &access, user, plan->arena, &list, err);
     for (size_t i = 0; result == PH_OK && i < list.count; i++) {
-        struct ph_bytes content = {0};
-        result = ph_scripts_get(mailboxes, &access, user, list.items[i].name, plan->arena, &content, err);
+        struct ph_script_text text = {0};
+        result = ph_scripts_get_with_references(mailboxes, &access, user, list.items[i].name, plan->arena,
+                                                &text.content, &text.references, err);
         if (result == PH_OK) {
-            layout->put(&catalog, &list.items[i], content, 0);
+            layout->put(&catalog, &list.items[i], text, 0);
         }
         if (result == PH_OK && list.items[i].is_active) {
             layout->activate(&catalog, NULL, &list.items[i]);

@@ -35,7 +35,7 @@ int ph_replica_delete_mailbox(struct ph_replica *replica, const struct ph_mailbo
 void ph_replica_forget_names(struct ph_replica *replica);
 
 /* Returns the id that a new INBOX of USER would get. Needs no replica. */
-struct ph_uuid ph_replica_inbox_id(const struct ph_mailboxes *mailboxes, struct ph_bytes user);
+struct ph_uuid ph_replica_inbox_id(const struct ph_mailboxes *mailboxes, struct ph_id user);
 
 /* Drops the counters and the last UIDVALIDITY that this process has in memory, after the stored ones were raised. No replica and
  * no session may be open. */
@@ -43,7 +43,7 @@ int ph_replica_reload_counters(struct ph_mailboxes *mailboxes, struct ph_error *
 
 /* Adds to PLAN the ANNOTATION_PUT statements that would store USER's Sieve scripts, with their ids, in a store that is not
  * shared with James. Needs no replica. */
-int ph_replica_plan_scripts(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_replica_plan_scripts(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                             struct ph_error *err) PH_MUST_USE;
 
 #endif

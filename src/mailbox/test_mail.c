@@ -148,7 +148,7 @@ void ph_test_mail_restart(struct ph_test_mail *mail)
 
 struct ph_access ph_test_mail_access(const char *user)
 {
-    return (struct ph_access){.user = ph_bytes_str(user)};
+    return (struct ph_access){.user = ph_id_stored(ph_bytes_str(user))};
 }
 
 /* ---- Messages ---- */
@@ -176,7 +176,7 @@ int ph_test_mail_append(struct ph_test_mail *mail, const char *user, const char 
         message->total_bytes = strlen(header) + strlen(body);
         message->internal_date_ms = 1700000000000;
     }
-    return ph_mailbox_append(mail->mailboxes, &ph_test_mail_administrator, ph_bytes_str(user),
+    return ph_mailbox_append(mail->mailboxes, &ph_test_mail_administrator, ph_id_stored(ph_bytes_str(user)),
                              ph_bytes_str(mailbox), message, plan, err);
 }
 
@@ -222,7 +222,7 @@ void ph_test_mail_open(struct ph_test_mail *mail, const char *user, const char *
                        struct ph_mailbox *out_mailbox)
 {
     struct ph_error err = {0};
-    if (ph_mailbox_open(mail->mailboxes, &ph_test_mail_administrator, ph_bytes_str(user),
+    if (ph_mailbox_open(mail->mailboxes, &ph_test_mail_administrator, ph_id_stored(ph_bytes_str(user)),
                         ph_bytes_str(mailbox), &mail->arena, out_mailbox, &err) != PH_OK) {
         fail_msg("%s", err.text);
     }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "auth/conn_login.h"
+#include "mailbox/owner.h"
 #include "managesieve/session.h"
 #include "net/login_proxy.h"
 #include "sieve/script.h"
@@ -30,7 +31,7 @@ enum ph_step ph_managesieve_capabilities(struct ph_conn *conn, const char *text)
                   ph_conn_mechanisms(conn, context->auth, may_plaintext(conn)));
     if (session->user != NULL) {
         ph_buf_str(out, "\"OWNER\" ");
-        ph_managesieve_string(out, ph_bytes_str(session->user));
+        ph_managesieve_string(out, ph_owner_address(context->mailboxes, ph_managesieve_user(session)));
         ph_buf_str(out, "\r\n");
     } else if (ph_conn_can_start_tls(conn)) {
         ph_buf_str(out, "\"STARTTLS\"\r\n");
@@ -127,7 +128,7 @@ enum ph_step ph_managesieve_login_resumed(struct ph_conn *conn, struct ph_manage
         state == PH_LOGIN_OK ? ph_conn_login_admit(conn, session->login) : ph_login_error(session->login);
     const int result = failure == NULL ? PH_OK : failure->code;
     struct ph_log_line line;
-    ph_conn_login_ended(conn, &line, ph_login_user(session->login), failure, NULL, session->command_us);
+    ph_conn_login_ended(conn, &line, ph_login_name(session->login), failure, NULL, session->command_us);
     ph_log_end(&line);
     if (state != PH_LOGIN_OK) {
         ph_managesieve_log_error(conn, ph_login_error(session->login));
@@ -139,9 +140,9 @@ enum ph_step ph_managesieve_login_resumed(struct ph_conn *conn, struct ph_manage
         return ph_managesieve_reply(conn, "NO (TRYLATER)",
                                     "Too many connections of this user, try again later");
     }
-    session->user = ph_bytes_dup(ph_login_user(session->login));
+    session->user = ph_bytes_dup(ph_login_user(session->login).text);
     ph_login_free(&session->login);
-    ph_conn_set_user(conn, session->user);
+    ph_conn_set_user(conn, ph_managesieve_user(session));
     ph_conn_set_timeout(conn, ph_managesieve_context_of(conn)->timeout_ms);
     return ph_managesieve_reply(conn, "OK", "Logged in");
 }
@@ -150,7 +151,7 @@ enum ph_step ph_managesieve_unauthenticate(struct ph_conn *conn, struct ph_manag
                                            const struct ph_bytes *arguments)
 {
     (void)arguments;
-    ph_conn_set_user(conn, NULL);
+    ph_conn_set_user(conn, PH_NO_ID);
     free(session->user);
     session->user = NULL;
     session->unauthenticated_us = ph_mono_us(ph_conn_clock(conn));

@@ -3,6 +3,8 @@
  * The commands on scripts: RFC 5804 sections 2.5 to 2.12.
  */
 #include "mailbox/user/scripts.h"
+#include "base/local.h"
+#include "delivery/filing/script_ids.h"
 
 #include <stdlib.h>
 
@@ -15,13 +17,13 @@
 struct request {
     struct ph_mailboxes *mailboxes;
     struct ph_access access;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_error err;
 };
 
 static struct request request_of(struct ph_conn *conn, const struct ph_managesieve_session *session)
 {
-    const struct ph_bytes user = ph_bytes_str(session->user);
+    const struct ph_id user = ph_managesieve_user(session);
     return (struct request){
         .mailboxes = ph_managesieve_context_of(conn)->mailboxes, .access = {.user = user}, .user = user};
 }
@@ -70,15 +72,14 @@ struct ph_managesieve_check {
     struct ph_bytes name;
     struct ph_bytes source;
     int result;
+    struct ph_sieve_script *script; /* finish_check releases it */
     struct ph_sieve_diagnostic diagnostic;
     struct ph_error err; /* with PH_EUNAVAILABLE */
 };
 
 static void compile(struct ph_managesieve_check *check, int64_t *work_left)
 {
-    struct ph_sieve_script *script = NULL;
-    check->result = ph_sieve_compile_within(check->source, work_left, &script, &check->diagnostic);
-    ph_sieve_script_unref(&script);
+    check->result = ph_sieve_compile_within(check->source, work_left, &check->script, &check->diagnostic);
 }
 
 static void compile_on_script_thread(struct ph_job *job)
@@ -95,6 +96,7 @@ static void compile_on_script_thread(struct ph_job *job)
 static enum ph_step finish_check(struct ph_conn *conn, struct ph_managesieve_session *session,
                                  const struct ph_managesieve_check *check)
 {
+    PH_LOCAL(ph_sieve_script_unref) struct ph_sieve_script *script = check->script;
     struct request request = request_of(conn, session);
     if (check->result == PH_EUNAVAILABLE) {
         request.err = check->err;
@@ -110,8 +112,11 @@ static enum ph_step finish_check(struct ph_conn *conn, struct ph_managesieve_ses
     if (session->command->run == ph_managesieve_checkscript) {
         return ph_managesieve_reply(conn, "OK", "The script is valid");
     }
+    const struct ph_bytes references =
+        script == NULL ? PH_BYTES("")
+                       : ph_script_ids(check->deliveries, request.user, script, ph_conn_arena(conn));
     const int result = ph_scripts_put(request.mailboxes, &request.access, request.user, check->name,
-                                      check->source, NULL, &request.err);
+                                      check->source, references, NULL, &request.err);
     return finish_store(conn, &request, result, check->name, check->source.len);
 }
 
@@ -142,7 +147,7 @@ static enum ph_step begin_check(struct ph_conn *conn, struct ph_managesieve_sess
     check->name.ptr = name.len == 0 ? texts : memcpy(texts, name.ptr, name.len);
     check->source.ptr = memcpy(texts + name.len, source.ptr, source.len);
     session->check = check;
-    if (ph_script_threads_submit(check->deliveries, &check->job, ph_bytes_str(session->user),
+    if (ph_script_threads_submit(check->deliveries, &check->job, ph_managesieve_user(session),
                                  ph_conn_peer(conn), &check->err) == PH_OK) {
         return PH_STEP_PARK;
     }

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "mailbox/owner.h"
 #include "net/conn_certificate.h"
 #include "net/login_proxy.h"
 
@@ -179,7 +180,10 @@ static void service_closed(struct ph_conn *conn, enum ph_close_reason reason)
     const bool is_ours = reason == PH_CLOSE_SERVICE && session->end != NULL;
     struct ph_log_line line;
     ph_conn_log(conn, &line, PH_LOG_INFO, "session");
-    ph_log_str(&line, "user", session->user != NULL ? session->user : "");
+    ph_log_bytes(&line, "user",
+                 session->user == NULL ? PH_BYTES("")
+                                       : ph_owner_address(ph_managesieve_context_of(conn)->mailboxes,
+                                                          ph_managesieve_user(session)));
     ph_log_str(&line, "tls", ph_conn_tls_version(conn));
     ph_log_u64(&line, "bytes_in", ph_conn_bytes_in(conn));
     ph_log_u64(&line, "bytes_out", ph_conn_bytes_out(conn));

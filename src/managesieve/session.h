@@ -14,7 +14,7 @@
 struct ph_managesieve_session {
     struct ph_managesieve_parser parser;
     const struct ph_managesieve_command *command; /* the one that runs */
-    char *user;                                   /* canonical */
+    char *user;                                   /* the text of the id; NULL for nobody */
     struct ph_login *login;                       /* while one runs */
     bool is_sasl_open;
     bool is_reading; /* a command has begun to arrive */
@@ -89,6 +89,11 @@ enum ph_step ph_managesieve_close(struct ph_conn *conn, const char *status, cons
 void ph_managesieve_log_error(struct ph_conn *conn, const struct ph_error *err);
 /* Sends the next part of the session's response, and OK after the last. */
 enum ph_step ph_managesieve_send_response(struct ph_conn *conn, struct ph_managesieve_session *session);
+
+static inline struct ph_id ph_managesieve_user(const struct ph_managesieve_session *session)
+{
+    return ph_id_stored(ph_bytes_str(session->user));
+}
 
 static inline const struct ph_managesieve_context *ph_managesieve_context_of(struct ph_conn *conn)
 {

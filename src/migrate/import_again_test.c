@@ -48,7 +48,7 @@ static bool import(struct ph_test_mail *mail, const struct ph_source_message *me
     assert_int_equal(ph_spool_write(&batch, ph_buf_view(&line), &err), PH_OK);
     assert_int_equal(ph_spool_write(&batch, PH_BYTES(TEXT), &err), PH_OK);
     const struct ph_import_store store = {mail->mailboxes, mail->blobs};
-    const struct ph_import_into into = {.user = PH_BYTES(ALICE),
+    const struct ph_import_into into = {.user = ph_id_stored(PH_BYTES(ALICE)),
                                         .mailbox = PH_BYTES("INBOX"),
                                         .uid_validity = UID_VALIDITY,
                                         .origin = origin,
@@ -67,9 +67,9 @@ static void a_failed_renewal_of_the_uid_validity_is_repeated(void **state)
     struct ph_test_mail *mail = *state;
     struct ph_error err = {0};
     struct ph_adoption adoption;
-    assert_int_equal(ph_mailbox_adopt(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                      PH_BYTES("INBOX"), UID_VALIDITY, 10, false, &mail->arena, &adoption,
-                                      &err),
+    assert_int_equal(ph_mailbox_adopt(mail->mailboxes, &ph_test_mail_administrator,
+                                      ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("INBOX"), UID_VALIDITY, 10,
+                                      false, &mail->arena, &adoption, &err),
                      PH_OK);
     assert_true(import(mail, &(struct ph_source_message){.key = {1}, .uid = 3}, 1, NULL));
 

@@ -8,6 +8,7 @@
 #define PH_MIGRATE_IMPORT_EXISTING_H
 
 #include "base/array.h"
+#include "base/id.h"
 #include "mailbox/mailbox.h"
 #include "migrate/import_wire.h"
 #include "store/mailbox/import_state.h"
@@ -15,7 +16,7 @@
 struct ph_import_existing {
     struct ph_mailboxes *mailboxes;
     struct ph_arena *arena;
-    struct ph_bytes user;
+    struct ph_id user;
     /* The target mailbox, if it has or had the source's UIDVALIDITY; else NULL. */
     const struct ph_mailbox *same_uids;
     PH_ARRAY(struct ph_mailbox) owned; /* the user's mailboxes, read on first use */

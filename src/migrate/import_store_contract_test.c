@@ -68,7 +68,7 @@ static void what_did_not_fit_on_the_disk_takes_no_room_of_the_account(void **sta
     add(&batch, 1, 100);
     add(&batch, 2, LARGE);
     const struct ph_import_store store = {mail.mailboxes, mail.blobs};
-    const struct ph_import_into into = {.user = PH_BYTES(ALICE), .mailbox = PH_BYTES("INBOX")};
+    const struct ph_import_into into = {.user = ph_id_stored(PH_BYTES(ALICE)), .mailbox = PH_BYTES("INBOX")};
     struct rlimit before;
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
     const struct rlimit full = {FILE_BYTES, before.rlim_max};
@@ -79,7 +79,8 @@ static void what_did_not_fit_on_the_disk_takes_no_room_of_the_account(void **sta
     signal(SIGXFSZ, handler);
     assert_int_equal(result, PH_OK);
     assert_int_equal(count, 2);
-    assert_int_equal(ph_quota_get(mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE), &quota, &err),
+    assert_int_equal(ph_quota_get(mail.mailboxes, &ph_test_mail_administrator, ph_id_stored(PH_BYTES(ALICE)),
+                                  &quota, &err),
                      PH_OK);
     assert_int_equal(quota.usage.messages, 1);
     ph_spool_fini(&batch);

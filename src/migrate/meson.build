@@ -91,6 +91,7 @@ sources = files(
   'store/removals.c',
   'store/rounds.c',
   'store/selection.c',
+  'store/selection_ids.c',
   'store/selection_rows.c',
   'store/settle.c',
   'store/shares.c',

@@ -15,6 +15,7 @@
 #include "base/problems.h"
 #include "http/client.h"
 #include "mailbox/message/observer.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/uses.h"
 
 enum {
@@ -49,6 +50,7 @@ struct transfer {
     struct ph_arena arena;
     struct ph_mailbox from;
     struct ph_mailbox to;
+    struct ph_bytes address; /* of its owner */
     struct ph_uuid *ids;
     size_t count;
 };
@@ -180,7 +182,7 @@ static int train(const struct transfer *transfer, const struct ph_uuid *id, bool
     struct upload upload = {.training = transfer->training, .unsent = PH_BUF(SIZE_MAX / 2)};
     int result = ph_message_open(upload.training->mailboxes, &access, &transfer->to, id, &upload.reader, err);
     if (result == PH_OK) {
-        result = post(&upload, transfer->to.user, is_spam, err);
+        result = post(&upload, transfer->address, is_spam, err);
     }
     ph_message_close(&upload.reader);
     ph_buf_fini(&upload.unsent);
@@ -201,9 +203,9 @@ static void train_all(const struct transfer *transfer, bool is_spam)
         if (result == PH_OK) {
             trained++;
         } else if (result == PH_EINVALID || result == PH_ECORRUPT) {
-            log_failure(training, transfer->to.user, 1, err.text);
+            log_failure(training, transfer->address, 1, err.text);
         } else if (result != PH_ENOTFOUND) {
-            log_failure(training, transfer->to.user, transfer->count - i, err.text);
+            log_failure(training, transfer->address, transfer->count - i, err.text);
             break;
         }
     }
@@ -211,7 +213,7 @@ static void train_all(const struct transfer *transfer, bool is_spam)
         ph_problem_clear(training->log, PH_PROBLEM_TRAINING, NULL);
         struct ph_log_line line;
         ph_log_begin(&line, training->log, PH_LOG_INFO, "trained");
-        ph_log_bytes(&line, "user", transfer->to.user);
+        ph_log_bytes(&line, "user", transfer->address);
         ph_log_str(&line, "class", is_spam ? "spam" : "ham");
         ph_log_u64(&line, "messages", trained);
         ph_log_end(&line);
@@ -233,7 +235,7 @@ static void classify(const struct transfer *transfer)
     unsigned to = 0;
     if (read_uses(training->mailboxes, &transfer->from, &from, &err) != PH_OK ||
         read_uses(training->mailboxes, &transfer->to, &to, &err) != PH_OK) {
-        log_failure(training, transfer->to.user, transfer->count, err.text);
+        log_failure(training, transfer->address, transfer->count, err.text);
     } else if ((to & PH_USE_JUNK) != 0 && (from & PH_USE_JUNK) == 0) {
         train_all(transfer, true);
     } else if ((from & PH_USE_JUNK) != 0 && (to & (PH_USE_JUNK | PH_USE_TRASH)) == 0) {
@@ -262,7 +264,7 @@ static void run_transfer(struct ph_job *job)
 static struct ph_mailbox copy_mailbox(const struct ph_mailbox *mailbox, struct ph_arena *arena)
 {
     struct ph_mailbox copy = *mailbox;
-    copy.user = ph_arena_bytes(arena, mailbox->user);
+    copy.user = ph_id_copy(arena, mailbox->user);
     copy.name = ph_arena_bytes(arena, mailbox->name);
     return copy;
 }
@@ -280,10 +282,11 @@ static void transferred(struct ph_transfer_observer *observer, const struct ph_m
     transfer->from = copy_mailbox(from, &transfer->arena);
     transfer->to = copy_mailbox(to, &transfer->arena);
     transfer->ids = ph_arena_copy(&transfer->arena, ids, count * sizeof *ids);
-    const struct ph_owners owners = ph_owners_of_user(to->user);
+    transfer->address = ph_owner_address(training->mailboxes, transfer->to.user);
+    const struct ph_owners owners = ph_owners_of_user(transfer->address);
     if ((atomic_fetch_add(&training->backlog, count) > MESSAGES_MAX && count > FEW_MESSAGES) ||
         ph_jobs_submit_for(training->jobs, &transfer->job, &owners) != PH_OK) {
-        log_failure(training, to->user, count, "the backlog is full");
+        log_failure(training, transfer->address, count, "the backlog is full");
         free_transfer(transfer);
     }
 }

@@ -58,8 +58,8 @@ static void finish(struct ph_conn *conn)
 {
     _Static_assert(PH_COUNT_SESSION_ENDS_LAST - PH_COUNT_SESSION_ENDS == PH_CLOSE_OUTPUT,
                    "base/metrics.def has a label for each reason");
-    if (conn->user != NULL) {
-        ph_conn_set_user(conn, NULL); /* the text goes with the session */
+    if (ph_id_is_set(conn->user)) {
+        ph_conn_set_user(conn, PH_NO_ID); /* the text goes with the session */
     }
     if (conn->is_open || ph_conn_is_outgoing(conn)) {
         conn->listener->options.service->closed(conn, conn->close_reason);
@@ -382,18 +382,16 @@ static bool is_cut_off(struct ph_conn *conn, uint32_t events)
 void ph_conn_watch_user(struct ph_conn *conn)
 {
     const struct ph_user_watch *watch = atomic_load(&conn->listener->pool->user_watch);
-    if (watch == NULL || conn->watch != NULL || ph_conn_is_outgoing(conn) ||
-        conn->listener->options.service->is_for_operators) {
+    if (watch == NULL || ph_conn_is_outgoing(conn) || conn->listener->options.service->is_for_operators) {
         return;
     }
     if (conn->next_action == PH_NEXT_INPUT && atomic_load(&conn->close_request) == 0) {
         watch->prepare(watch->ctx);
     }
     conn->user_mark = conn->user_mark != 0 ? conn->user_mark : watch->mark(watch->ctx) + 1;
-    if (conn->user == NULL) {
+    if (!ph_id_is_set(conn->user)) {
         return;
     }
-    conn->watch = watch;
     if (!watch->begin(watch->ctx, conn->user, conn->user_mark - 1)) {
         ph_conn_ask_close(conn, PH_CLOSE_OPERATOR);
     }
@@ -417,10 +415,6 @@ void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events
         enum ph_turn turn = write_what_was_left(conn);
         const bool has_turn = turn == PH_TURN_GO_ON;
         turn = has_turn ? ph_conn_turn(conn) : turn;
-        if (conn->watch != NULL) {
-            conn->watch->end(conn->watch->ctx);
-            conn->watch = NULL;
-        }
         if (has_turn) {
             if (turn == PH_TURN_GO_ON && is_greedy(conn, turns, bytes_before, began_ms)) {
                 turn = PH_TURN_YIELD; /* we come back at once if nobody else waits */

@@ -32,6 +32,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "base/id.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "net/address.h"
@@ -122,13 +123,13 @@ void ph_conn_wake(struct ph_waker *waker);
  * being woken does not put the timeout off. */
 void ph_conn_expect_wakes(struct ph_conn *conn, bool expects, unsigned interval_ms);
 
-/* Who is logged in, for whoever lists the connections. USER is borrowed until it is set anew or closed() is called; NULL: nobody. */
-void ph_conn_set_user(struct ph_conn *conn, const char *user);
+/* Who is logged in, for whoever lists the connections. USER is borrowed until it is set anew or closed() is called; PH_NO_ID: nobody. */
+void ph_conn_set_user(struct ph_conn *conn, struct ph_id user);
 /* Every step after the login is under the pool's watch of users. A step that sets the user and then writes for it calls this. */
 void ph_conn_watch_user(struct ph_conn *conn);
-/* Counts the connection as logged in for USER, until it closes or its user is set to NULL. Returns false if USER has too
+/* Counts the connection as logged in for USER, until it closes or its user is set to PH_NO_ID. Returns false if USER has too
  * many connections. */
-bool ph_conn_admit_user(struct ph_conn *conn, struct ph_bytes user) PH_MUST_USE;
+bool ph_conn_admit_user(struct ph_conn *conn, struct ph_id user) PH_MUST_USE;
 
 bool ph_conn_is_tls(const struct ph_conn *conn);
 /* "TLSv1.3" and the cipher's name; "" in clear. */

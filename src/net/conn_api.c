@@ -51,14 +51,15 @@ void ph_conn_set_timeout(struct ph_conn *conn, unsigned timeout_ms)
     conn->timeout_ms = timeout_ms;
 }
 
-void ph_conn_set_user(struct ph_conn *conn, const char *user)
+void ph_conn_set_user(struct ph_conn *conn, struct ph_id user)
 {
     struct ph_pool *pool = conn->listener->pool;
     conn->pollable.owners = ph_pool_owners_of(pool, &conn->peer, user);
-    conn->is_peer_final |= user != NULL; /* after a login, the client itself speaks through a login proxy */
+    conn->is_peer_final |=
+        ph_id_is_set(user); /* after a login, the client itself speaks through a login proxy */
     pthread_mutex_lock(&pool->list_lock);
     conn->user = user;
-    if (user == NULL) {
+    if (!ph_id_is_set(user)) {
         conn->user_mark = 0;
         ph_registry_release_user(pool, conn);
     }

@@ -25,8 +25,13 @@ static bool is_session(const struct ph_conn *conn)
 
 /* ---- The list ---- */
 
+static struct ph_id user_of(const struct ph_guest *guest)
+{
+    return ph_id_stored(ph_bytes_str(guest->user_id));
+}
+
 /* OUT has what its owner knows; the rest is the kernel's. */
-static void ask_kernel(int fd, const char *user, struct ph_connection *out)
+static void ask_kernel(int fd, struct ph_id user, struct ph_connection *out)
 {
     struct tcp_info info = {0};
     socklen_t len = sizeof info;
@@ -35,7 +40,8 @@ static void ask_kernel(int fd, const char *user, struct ph_connection *out)
     out->idle_ms = is_known ? (int64_t)info.tcpi_last_data_recv : -1;
     out->octets_in = is_known ? (int64_t)info.tcpi_bytes_received : -1;
     out->octets_out = is_known ? (int64_t)info.tcpi_bytes_sent : -1;
-    snprintf(out->user, sizeof out->user, "%s", user == NULL ? "" : user);
+    snprintf(out->user_id, sizeof out->user_id, "%.*s", (int)user.text.len,
+             ph_id_is_set(user) ? (const char *)user.text.ptr : "");
 }
 
 static void describe(struct ph_conn *conn, uint64_t now_s, struct ph_connection *out)
@@ -59,7 +65,7 @@ static void describe_guest(const struct ph_guest *guest, uint64_t now_s, struct 
         .has_tls = guest->has_tls,
         .age_s = now_s - guest->since_s,
     };
-    ask_kernel(guest->fd, guest->user, out);
+    ask_kernel(guest->fd, user_of(guest), out);
 }
 
 unsigned ph_pool_connections(struct ph_pool *pool, uint64_t before, struct ph_connection *out, unsigned max)
@@ -86,17 +92,17 @@ unsigned ph_pool_connections(struct ph_pool *pool, uint64_t before, struct ph_co
     return count;
 }
 
-void ph_pool_users(struct ph_pool *pool, void (*each)(const char *user, void *ctx), void *ctx)
+void ph_pool_users(struct ph_pool *pool, void (*each)(struct ph_id user, void *ctx), void *ctx)
 {
     pthread_mutex_lock(&pool->list_lock);
     for (const struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
-        if (conn->user != NULL && is_session(conn)) {
+        if (ph_id_is_set(conn->user) && is_session(conn)) {
             each(conn->user, ctx);
         }
     }
     for (const struct ph_guest *guest = pool->guests; guest != NULL; guest = guest->next) {
-        if (guest->user[0] != '\0' && !guest->is_for_operators) {
-            each(guest->user, ctx);
+        if (ph_id_is_set(user_of(guest)) && !guest->is_for_operators) {
+            each(user_of(guest), ctx);
         }
     }
     pthread_mutex_unlock(&pool->list_lock);
@@ -108,19 +114,19 @@ void ph_pool_credentials(struct ph_pool *pool, const char *prefix,
     const size_t len = strlen(prefix);
     pthread_mutex_lock(&pool->list_lock);
     for (const struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
-        if (conn->user != NULL && strncmp(ph_conn_credential(conn), prefix, len) == 0) {
+        if (ph_id_is_set(conn->user) && strncmp(ph_conn_credential(conn), prefix, len) == 0) {
             each(conn->id, ph_conn_credential(conn) + len, ctx);
         }
     }
     pthread_mutex_unlock(&pool->list_lock);
 }
 
-unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *user, const char *credential)
+unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, struct ph_id user, const char *credential)
 {
     unsigned count = 0;
     pthread_mutex_lock(&pool->list_lock);
     for (struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
-        bool is_it = id != 0 ? conn->id == id : conn->user != NULL && strcmp(conn->user, user) == 0;
+        bool is_it = id != 0 ? conn->id == id : ph_id_is_set(user) && ph_id_eq(conn->user, user);
         if (is_it && is_session(conn) &&
             (credential == NULL || strcmp(credential, ph_conn_credential(conn)) == 0)) {
             ph_conn_ask_close(conn, PH_CLOSE_OPERATOR);
@@ -131,12 +137,12 @@ unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *u
     return count;
 }
 
-unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char *user)
+unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, struct ph_id user)
 {
     unsigned count = ph_pool_close_sessions(pool, id, user, NULL);
     pthread_mutex_lock(&pool->list_lock);
     for (struct ph_guest *guest = pool->guests; guest != NULL; guest = guest->next) {
-        bool is_it = id != 0 ? guest->id == id : guest->user[0] != '\0' && strcmp(guest->user, user) == 0;
+        bool is_it = id != 0 ? guest->id == id : ph_id_is_set(user) && ph_id_eq(user_of(guest), user);
         if (is_it && !guest->is_for_operators) {
             guest->is_unwanted = true;
             shutdown(guest->fd, SHUT_RD);

@@ -54,7 +54,7 @@ static void begin_session(struct ph_pool *pool, struct ph_guest *guest)
 void ph_guest_enter(struct ph_pool *pool, struct ph_guest *guest)
 {
     guest->since_s = ph_mono_ms(pool->options.clock) / 1000U;
-    guest->user[0] = '\0';
+    guest->user_id[0] = '\0';
     pthread_mutex_lock(&pool->list_lock);
     guest->id = ++pool->next_id;
     guest->next = pool->guests;
@@ -101,16 +101,16 @@ void ph_guest_leave(struct ph_pool *pool, struct ph_guest *guest, enum ph_close_
     count(pool, guest, PH_COUNT_SESSION_ENDS + (unsigned)reason, 1);
 }
 
-void ph_guest_name(struct ph_pool *pool, struct ph_guest *guest, struct ph_bytes user,
+void ph_guest_name(struct ph_pool *pool, struct ph_guest *guest, struct ph_id user,
                    const struct ph_address *peer)
 {
     pthread_mutex_lock(&pool->list_lock);
     guest->peer = *peer;
-    snprintf(guest->user, sizeof guest->user, "%.*s", (int)user.len, (const char *)user.ptr);
+    snprintf(guest->user_id, sizeof guest->user_id, "%.*s", (int)user.text.len, (const char *)user.text.ptr);
     pthread_mutex_unlock(&pool->list_lock);
 }
 
-bool ph_guest_admit_user(struct ph_pool *pool, struct ph_guest *guest, struct ph_bytes user)
+bool ph_guest_admit_user(struct ph_pool *pool, struct ph_guest *guest, struct ph_id user)
 {
     if (pool->options.connections_per_user_max == 0) {
         return true;

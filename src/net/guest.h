@@ -19,7 +19,7 @@ struct ph_guest {
     /* The pool's: */
     uint64_t id;
     uint64_t since_s;
-    char user[PH_CONNECTION_USER_MAX];
+    char user_id[PH_ID_MAX + 1];
     struct ph_user_count *user_count;
     bool is_session;
     bool is_unwanted; /* an operator closed it */
@@ -40,11 +40,11 @@ void ph_guest_secured(struct ph_pool *pool, struct ph_guest *guest, int version)
 /* REASON: PH_CLOSE_SERVICE where its owner knows none; whether the peer hung up is seen here. */
 void ph_guest_leave(struct ph_pool *pool, struct ph_guest *guest, enum ph_close_reason reason);
 /* Whose the last request was, and from where: a web server in front brings those of many over one connection. */
-void ph_guest_name(struct ph_pool *pool, struct ph_guest *guest, struct ph_bytes user,
+void ph_guest_name(struct ph_pool *pool, struct ph_guest *guest, struct ph_id user,
                    const struct ph_address *peer);
 
 /* Like ph_conn_admit_user. The connection counts for USER until it closes or is admitted for another user. */
-bool ph_guest_admit_user(struct ph_pool *pool, struct ph_guest *guest, struct ph_bytes user);
+bool ph_guest_admit_user(struct ph_pool *pool, struct ph_guest *guest, struct ph_id user);
 
 /* Logs that the listener at ADDRESS lacks descriptors or memory. That is a problem until it accepts a connection. */
 void ph_log_accept_failure(const struct ph_log *log, const char *address, int errnum);

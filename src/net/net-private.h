@@ -149,7 +149,7 @@ struct ph_conn {
     bool was_woken : 1;          /* since it was taken over */
     uint32_t since_s;            /* monotonic */
     _Atomic uint64_t tick_at_ms; /* when to wake it, while it is idle; 0: never */
-    struct ph_waker *waker;      /* NULL: nobody wakes it */
+    struct ph_waker *waker;      /* not set: nobody wakes it */
     uint64_t deadline_before_ms; /* the deadline that it had when it was taken over */
     uint64_t bytes_before;       /* the octets in and out, then */
     uint64_t id;
@@ -159,10 +159,9 @@ struct ph_conn {
     struct ph_address local;
     struct ph_address login_proxy; /* with has_login_proxy */
     char *peer_text;
-    const char *user;                  /* the session's text, set under the list lock; NULL: nobody */
-    uint64_t user_mark;                /* one more than the watch's mark before the login; 0: not taken yet */
-    const struct ph_user_watch *watch; /* that has begun for this turn, or NULL */
-    char *credential; /* of the last login, set under the list lock; NULL: the password, or none */
+    struct ph_id user;  /* the session's text, set under the list lock; not set: nobody */
+    uint64_t user_mark; /* one more than the watch's mark before the login; 0: not taken yet */
+    char *credential;   /* of the last login, set under the list lock; NULL: the password, or none */
     struct ph_user_count *user_count; /* under the list lock; NULL: not counted for a user */
     _Alignas(max_align_t) uint8_t session[];
 };
@@ -344,7 +343,7 @@ void ph_registry_release_user(struct ph_pool *pool, struct ph_conn *conn);
 
 /* user_counts.c. The caller holds the list lock. *COUNT is a connection's reference to its user's count, or NULL. */
 /* Moves the connection to USER. Returns false, with the connection uncounted, if USER is at the limit. */
-bool ph_user_count_take(struct ph_pool *pool, struct ph_bytes user, struct ph_user_count **count);
+bool ph_user_count_take(struct ph_pool *pool, struct ph_id user, struct ph_user_count **count);
 void ph_user_count_drop(struct ph_pool *pool, struct ph_user_count **count);
 
 #endif

@@ -79,10 +79,10 @@ void ph_pool_set_trusted(struct ph_pool *pool, const struct ph_networks *network
 /* Reports whether PEER is in the trusted networks. Any thread. */
 bool ph_pool_trusts(const struct ph_pool *pool, const struct ph_address *peer);
 
-/* Returns the share of work for PEER and USER, which may be NULL. This machine and the trusted networks act for many clients, so they
+/* Returns the share of work for PEER and USER, which need not be set. This machine and the trusted networks act for many clients, so they
  * have no share of their own. Any thread. */
 struct ph_owners ph_pool_owners_of(const struct ph_pool *pool, const struct ph_address *peer,
-                                   const char *user);
+                                   struct ph_id user);
 
 /* Serves until ph_pool_stop: starts the workers, then waits. Every session has had closed() when it returns. */
 int ph_pool_run(struct ph_pool *pool, struct ph_error *err) PH_MUST_USE;
@@ -96,8 +96,7 @@ struct ph_user_watch {
     /* Returns a number that `begin` gets back once the connection has a user. */
     uint64_t (*mark)(void *ctx);
     /* Precedes each turn of a session with a user. Returns false to end the session. */
-    bool (*begin)(void *ctx, const char *user, uint64_t mark);
-    void (*end)(void *ctx);
+    bool (*begin)(void *ctx, struct ph_id user, uint64_t mark);
     void *ctx;
 };
 
@@ -115,7 +114,6 @@ void ph_pool_end_sessions(struct ph_pool *pool, unsigned grace_ms);
 
 /* ---- For whoever operates the server; any thread ---- */
 
-enum { PH_CONNECTION_USER_MAX = 324 };
 struct ph_connection {
     uint64_t id;          /* as the log's `session` */
     const char *protocol; /* the service's name */
@@ -125,18 +123,18 @@ struct ph_connection {
     int64_t idle_ms;   /* since its peer last sent something; -1: not known, of a unix socket */
     int64_t octets_in; /* on the wire; -1: not known */
     int64_t octets_out;
-    char user[PH_CONNECTION_USER_MAX]; /* "": nobody is logged in */
+    char user_id[PH_ID_MAX + 1]; /* the text of an id; "": nobody is logged in */
 };
 /* Fills OUT with those whose id is below BEFORE, newest first; returns how many, 0 at the end. Take pages of some hundred: new connections
  * wait while one is made. Sessions are not disturbed. */
 unsigned ph_pool_connections(struct ph_pool *pool, uint64_t before, struct ph_connection *out, unsigned max);
 /* Closes the one with this ID, or all of USER (ID 0), once each has finished the command it is at; returns how many. A
  * peer that does not read is cut off. */
-unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char *user);
+unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, struct ph_id user);
 /* The same but for guests. Unless CREDENTIAL is NULL, only those that logged in with it. */
-unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *user, const char *credential);
+unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, struct ph_id user, const char *credential);
 /* Calls EACH with the user of every connection that has one, under the pool's lock. */
-void ph_pool_users(struct ph_pool *pool, void (*each)(const char *user, void *ctx), void *ctx);
+void ph_pool_users(struct ph_pool *pool, void (*each)(struct ph_id user, void *ctx), void *ctx);
 
 /* The pool takes no new sessions after DELAY_MS, and stops when those that run have ended, after TIMEOUT_MS more at the latest.
  * A session at rest is told goodbye and closed; one that has begun something (is_engaged) may finish it. Services for operators go on until the stop. Called again it

@@ -81,9 +81,9 @@ static void test_list(void **state)
     ph_test_pool_advance(&f->pool, 7000);
     assert_int_equal(ph_pool_connections(f->pool.pool, UINT64_MAX, list, 4), 2);
     assert_int_equal(list[0].id, 2);
-    assert_string_equal(list[0].user, "");
+    assert_string_equal(list[0].user_id, "");
     assert_int_equal(list[1].id, 1);
-    assert_string_equal(list[1].user, "alice");
+    assert_string_equal(list[1].user_id, "alice");
     assert_string_equal(list[1].protocol, "echo");
     assert_false(list[1].has_tls);
     assert_int_equal(list[1].age_s, 7);
@@ -106,7 +106,7 @@ static void test_guests(void **state)
     const struct ph_address peer = {.family = PH_ADDRESS_UNIX};
     struct ph_guest guest = {.protocol = "echo", .peer = peer, .fd = ends[0]};
     ph_guest_enter(f->pool.pool, &guest);
-    ph_guest_name(f->pool.pool, &guest, PH_BYTES("carol"), &peer);
+    ph_guest_name(f->pool.pool, &guest, ph_id_stored(PH_BYTES("carol")), &peer);
     struct ph_test_client later;
     ph_test_connect(&later, f->bound, NULL);
     ph_test_expect(&later, "hello");
@@ -114,18 +114,18 @@ static void test_guests(void **state)
     assert_int_equal(list[1].id, guest.id);
     assert_int_equal(list[0].id, guest.id + 1);
     assert_int_equal(list[2].id, guest.id - 1);
-    assert_string_equal(list[1].user, "carol");
+    assert_string_equal(list[1].user_id, "carol");
     assert_string_equal(list[1].protocol, "echo");
     assert_int_equal(ph_pool_connections(f->pool.pool, guest.id, list, 4), 2);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 0, "carol"), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 0, ph_id_stored(PH_BYTES("carol"))), 1);
     assert_int_equal(read(ends[0], &octet, 1), 0);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, guest.id, NULL), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, guest.id, PH_NO_ID), 1);
     ph_guest_leave(f->pool.pool, &guest, PH_CLOSE_SERVICE);
     uint64_t *sums = ph_metrics_sums(ph_pool_metrics(f->pool.pool));
     assert_int_equal(sums[PH_COUNT_SESSION_ENDS + PH_CLOSE_OPERATOR], 1);
     free(sums);
     assert_int_equal(ph_pool_connections(f->pool.pool, UINT64_MAX, list, 4), 3);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, guest.id, NULL), 0);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, guest.id, PH_NO_ID), 0);
     ph_test_hang_up(&later);
     close(ends[0]);
     close(ends[1]);
@@ -142,7 +142,7 @@ static void test_list_under_load(void **state)
         ph_test_send(&client, "login bob\r\nx\r\nlogin eve\r\nquit\r\n");
         unsigned count = ph_pool_connections(f->pool.pool, UINT64_MAX, list, 8);
         for (unsigned k = 0; k < count; k++) {
-            const char *user = list[k].user;
+            const char *user = list[k].user_id;
             assert_true(*user == '\0' || strcmp(user, "bob") == 0 || strcmp(user, "eve") == 0);
         }
         ph_test_hang_up(&client);
@@ -155,13 +155,13 @@ static void test_close(void **state)
 {
     struct fixture *f = *state;
     ask(&f->client, "login alice\r\n", "ok");
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 99, NULL), 0);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 0, "bob"), 0);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 0, "alice"), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 99, PH_NO_ID), 0);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 0, ph_id_stored(PH_BYTES("bob"))), 0);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 0, ph_id_stored(PH_BYTES("alice"))), 1);
     ph_test_expect(&f->client, "goodbye operator");
     ph_test_expect_end(&f->client);
     ask(&f->other, "x\r\n", "1 x");
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 2, NULL), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 2, PH_NO_ID), 1);
     ph_test_expect(&f->other, "goodbye operator");
     PH_TEST_WAIT_UNTIL(atomic_load(&f->echo.closed[PH_CLOSE_OPERATOR]) == 2);
 }
@@ -171,7 +171,7 @@ static void test_close_waits_for_the_store(void **state)
     struct fixture *f = *state;
     ph_test_send(&f->client, "park after\r\nnever seen\r\n");
     ph_test_echo_wait_held(&f->echo, 1);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 1, NULL), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 1, PH_NO_ID), 1);
     ph_test_echo_release(&f->echo, 1);
     ph_test_expect(&f->client, "resumed");
     ph_test_expect(&f->client, "goodbye operator");
@@ -188,8 +188,8 @@ static void test_close_within_an_answer(void **state)
     ph_test_expect(&slow, "hello");
     ph_test_send(&slow, "big 5000000\r\n");
     ph_test_pool_settle(&f->pool);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 3, NULL), 1);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 3, NULL), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 3, PH_NO_ID), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 3, PH_NO_ID), 1);
     ph_test_echo_expect_octets(&slow, LEN);
     ph_test_expect(&slow, "goodbye operator");
     ph_test_expect_end(&slow);
@@ -203,7 +203,7 @@ static void test_close_of_a_peer_that_does_not_read(void **state)
     ph_test_connect_narrow(&deaf, f->bound);
     ph_test_send(&deaf, "big 50000000\r\n");
     ph_test_pool_settle(&f->pool);
-    assert_int_equal(ph_pool_close_connections(f->pool.pool, 3, NULL), 1);
+    assert_int_equal(ph_pool_close_connections(f->pool.pool, 3, PH_NO_ID), 1);
     ph_test_pool_settle(&f->pool);
     ph_test_pool_advance(&f->pool, PH_CONN_DRAIN_MS);
     PH_TEST_WAIT_UNTIL(ph_test_pool_connections(&f->pool) == 2);

@@ -65,17 +65,17 @@ bool ph_pool_trusts(const struct ph_pool *pool, const struct ph_address *peer)
 }
 
 struct ph_owners ph_pool_owners_of(const struct ph_pool *pool, const struct ph_address *peer,
-                                   const char *user)
+                                   struct ph_id user)
 {
     const struct ph_hash_key *key = &pool->address_hash_key;
     const bool is_exempt = ph_address_is_here(peer) || ph_pool_trusts(pool, peer);
     return ph_owners_of(is_exempt ? 0 : ph_hash_keyed(key, ph_address_client(peer)),
-                        user == NULL ? 0 : ph_hash_keyed(key, ph_bytes_str(user)));
+                        ph_id_is_set(user) ? ph_hash_keyed(key, user.text) : 0);
 }
 
 static const char *count_locked(struct ph_pool *pool, struct ph_conn *conn)
 {
-    conn->pollable.owners = ph_pool_owners_of(pool, &conn->peer, NULL);
+    conn->pollable.owners = ph_pool_owners_of(pool, &conn->peer, PH_NO_ID);
     if (conn->peer.family != PH_ADDRESS_IP || conn->is_counted || ph_pool_trusts(pool, &conn->peer)) {
         return NULL;
     }
@@ -108,7 +108,7 @@ static struct ph_address_count *count_of(const struct ph_pool *pool, const struc
     return conn->is_counted ? ph_map_find(&pool->addresses, hash_of(pool, key), has_address, key) : NULL;
 }
 
-bool ph_conn_admit_user(struct ph_conn *conn, struct ph_bytes user)
+bool ph_conn_admit_user(struct ph_conn *conn, struct ph_id user)
 {
     struct ph_pool *pool = conn->listener->pool;
     if (pool->options.connections_per_user_max == 0 && pool->options.unauthenticated_per_address_max == 0) {

@@ -220,9 +220,9 @@ static enum ph_step command(struct ph_conn *conn, struct ph_bytes line)
         return PH_STEP_AGAIN;
     }
     if (ph_bytes_eq(word, PH_BYTES("login"))) {
-        ph_conn_set_user(conn, NULL);
+        ph_conn_set_user(conn, PH_NO_ID);
         snprintf(session->user, sizeof session->user, "%.*s", (int)rest.len, (const char *)rest.ptr);
-        ph_conn_set_user(conn, session->user);
+        ph_conn_set_user(conn, ph_id_stored(ph_bytes_str(session->user)));
         reply(conn, "ok");
         return PH_STEP_AGAIN;
     }

@@ -18,19 +18,19 @@ static bool has_user(const void *item, const void *key)
     return ph_bytes_eq(ph_bytes_of(entry->name, entry->len), *(const struct ph_bytes *)key);
 }
 
-bool ph_user_count_take(struct ph_pool *pool, struct ph_bytes user, struct ph_user_count **count)
+bool ph_user_count_take(struct ph_pool *pool, struct ph_id user, struct ph_user_count **count)
 {
     const unsigned max = pool->options.connections_per_user_max;
-    if (max == 0 || (*count != NULL && has_user(*count, &user))) {
+    if (max == 0 || (*count != NULL && has_user(*count, &user.text))) {
         return true;
     }
     ph_user_count_drop(pool, count);
-    const uint32_t hash = ph_hash_keyed(&pool->address_hash_key, user);
-    struct ph_user_count *entry = ph_map_find(&pool->users, hash, has_user, &user);
+    const uint32_t hash = ph_hash_keyed(&pool->address_hash_key, user.text);
+    struct ph_user_count *entry = ph_map_find(&pool->users, hash, has_user, &user.text);
     if (entry == NULL) {
-        entry = ph_zalloc(sizeof *entry + user.len);
-        entry->len = user.len;
-        memcpy(entry->name, user.ptr, user.len);
+        entry = ph_zalloc(sizeof *entry + user.text.len);
+        entry->len = user.text.len;
+        memcpy(entry->name, user.text.ptr, user.text.len);
         ph_map_add(&pool->users, &entry->node, hash);
     }
     if (entry->count >= max) {

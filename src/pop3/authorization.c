@@ -32,17 +32,17 @@ void ph_pop3_forget_login(struct ph_pop3_session *session)
 {
     ph_login_free(&session->login);
     session->is_sasl_open = false;
-    free(session->user);
-    session->user = NULL;
+    free(session->name);
+    session->name = NULL;
 }
 
 /* WHY: as in ph_conn_login_ended. */
 static void end_login(struct ph_conn *conn, const struct ph_pop3_session *session,
                       const struct ph_error *failure, const char *why)
 {
-    struct ph_bytes user = ph_login_user(session->login);
+    const struct ph_bytes name = ph_login_name(session->login);
     struct ph_log_line line;
-    ph_conn_login_ended(conn, &line, user.len > 0 ? user : ph_bytes_str(session->user), failure, why,
+    ph_conn_login_ended(conn, &line, name.len > 0 ? name : ph_bytes_str(session->name), failure, why,
                         session->command_us);
     if (session->drop != NULL) {
         ph_log_u64(&line, "messages", session->drop->count);
@@ -82,7 +82,7 @@ static enum ph_step refuse_maildrop(struct ph_conn *conn, struct ph_pop3_session
 static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_session *session)
 {
     const struct ph_pop3_context *context = ph_pop3_context_of(conn);
-    struct ph_bytes user = ph_login_user(session->login);
+    struct ph_id user = ph_login_user(session->login);
     struct ph_error err = {0};
     session->resume = enter_transaction;
     int result = ph_maildrop_list(&session->drop, ph_pop3_resume, conn, &err);
@@ -97,10 +97,9 @@ static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_sessi
     if (context->login_delays != NULL) {
         ph_login_delays_note(context->login_delays, user);
     }
-    char *name = ph_bytes_dup(user);
+    session->user = ph_bytes_dup(user.text);
     ph_pop3_forget_login(session);
-    session->user = name;
-    ph_conn_set_user(conn, name);
+    ph_conn_set_user(conn, ph_id_stored(ph_bytes_str(session->user)));
     session->state = PH_POP3_TRANSACTION;
     ph_conn_set_timeout(conn, ph_pop3_timeout_ms(context));
     return ph_pop3_reply(conn, "+OK Logged in");
@@ -109,7 +108,7 @@ static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_sessi
 static enum ph_step open_maildrop(struct ph_conn *conn, struct ph_pop3_session *session)
 {
     const struct ph_pop3_context *context = ph_pop3_context_of(conn);
-    struct ph_bytes user = ph_login_user(session->login);
+    struct ph_id user = ph_login_user(session->login);
     if (context->login_delays != NULL && !ph_login_delays_may_login(context->login_delays, user)) {
         const struct ph_error too_soon = {.code = PH_ELIMIT, .text = "too soon after the last login"};
         end_login(conn, session, &too_soon, "login delay");
@@ -154,15 +153,15 @@ enum ph_step ph_pop3_user(struct ph_conn *conn, struct ph_pop3_session *session,
     if (!ph_pop3_may_plaintext(conn)) {
         return ph_pop3_refuse(conn, needs_tls_text);
     }
-    free(session->user);
-    session->user = ph_bytes_dup(ph_bytes_trim(command->text));
+    free(session->name);
+    session->name = ph_bytes_dup(ph_bytes_trim(command->text));
     return ph_pop3_reply(conn, "+OK Send PASS");
 }
 
 enum ph_step ph_pop3_pass(struct ph_conn *conn, struct ph_pop3_session *session,
                           const struct ph_pop3_command *command)
 {
-    if (session->user == NULL) {
+    if (session->name == NULL) {
         return ph_pop3_refuse(conn, "-ERR Send USER first");
     }
     if (command->text.len == 0) {
@@ -170,7 +169,7 @@ enum ph_step ph_pop3_pass(struct ph_conn *conn, struct ph_pop3_session *session,
     }
     session->login = ph_login_new(ph_pop3_context_of(conn)->auth, ph_conn_peer(conn), "pop3");
     session->resume = login_resumed;
-    ph_login_password(session->login, ph_bytes_str(session->user), command->text, ph_conn_login_done, conn);
+    ph_login_password(session->login, ph_bytes_str(session->name), command->text, ph_conn_login_done, conn);
     return PH_STEP_PARK;
 }
 

@@ -16,7 +16,7 @@ static void put_expire(const struct ph_pop3_context *context, const struct ph_po
     if (context->accounts != NULL) {
         days = session->state == PH_POP3_AUTHORIZATION
                    ? ph_retention_shortest_inbox_days(context->accounts, context->retention, &varies)
-                   : ph_retention_inbox_days(context->accounts, ph_bytes_str(session->user));
+                   : ph_retention_inbox_days(context->accounts, ph_id_stored(ph_bytes_str(session->user)));
     }
     if (context->expire_days > 0 && (days == 0 || context->expire_days <= days)) {
         days = context->expire_days;

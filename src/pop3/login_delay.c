@@ -54,11 +54,11 @@ unsigned ph_login_delays_seconds(const struct ph_login_delays *delays)
 }
 
 /* Drops what is too old from USER's chain; returns USER's entry if it is not. Under the lock. */
-static struct entry *find(struct ph_login_delays *delays, struct ph_bytes user, uint64_t now_us)
+static struct entry *find(struct ph_login_delays *delays, struct ph_id user, uint64_t now_us)
 {
     struct entry *found = NULL;
     struct ph_map_node *next;
-    for (struct ph_map_node *node = ph_map_bucket(&delays->entries, ph_hash_bytes(user)); node != NULL;
+    for (struct ph_map_node *node = ph_map_bucket(&delays->entries, ph_hash_bytes(user.text)); node != NULL;
          node = next) {
         struct entry *entry = (struct entry *)node;
         next = node->next;
@@ -67,14 +67,14 @@ static struct entry *find(struct ph_login_delays *delays, struct ph_bytes user, 
             free(entry);
             continue;
         }
-        if (ph_bytes_eq(ph_bytes_of(entry->user, entry->len), user)) {
+        if (ph_bytes_eq(ph_bytes_of(entry->user, entry->len), user.text)) {
             found = entry;
         }
     }
     return found;
 }
 
-bool ph_login_delays_may_login(struct ph_login_delays *delays, struct ph_bytes user)
+bool ph_login_delays_may_login(struct ph_login_delays *delays, struct ph_id user)
 {
     pthread_mutex_lock(&delays->lock);
     bool may = find(delays, user, ph_mono_us(delays->clock)) == NULL;
@@ -82,16 +82,16 @@ bool ph_login_delays_may_login(struct ph_login_delays *delays, struct ph_bytes u
     return may;
 }
 
-void ph_login_delays_note(struct ph_login_delays *delays, struct ph_bytes user)
+void ph_login_delays_note(struct ph_login_delays *delays, struct ph_id user)
 {
     pthread_mutex_lock(&delays->lock);
     uint64_t now_us = ph_mono_us(delays->clock);
     struct entry *entry = find(delays, user, now_us);
     if (entry == NULL) {
-        entry = ph_alloc(sizeof *entry + user.len);
-        entry->len = user.len;
-        memcpy(entry->user, user.ptr, user.len);
-        ph_map_add(&delays->entries, &entry->node, ph_hash_bytes(user));
+        entry = ph_alloc(sizeof *entry + user.text.len);
+        entry->len = user.text.len;
+        memcpy(entry->user, user.text.ptr, user.text.len);
+        ph_map_add(&delays->entries, &entry->node, ph_hash_bytes(user.text));
     }
     entry->login_us = now_us;
     pthread_mutex_unlock(&delays->lock);

@@ -9,8 +9,8 @@
 #ifndef PH_POP3_LOGIN_DELAY_H
 #define PH_POP3_LOGIN_DELAY_H
 
-#include "base/bytes.h"
 #include "base/clock.h"
+#include "base/id.h"
 
 struct ph_login_delays;
 
@@ -20,8 +20,8 @@ void ph_login_delays_free(struct ph_login_delays **delays);
 
 /* The delay that is announced. */
 unsigned ph_login_delays_seconds(const struct ph_login_delays *delays);
-bool ph_login_delays_may_login(struct ph_login_delays *delays, struct ph_bytes user);
+bool ph_login_delays_may_login(struct ph_login_delays *delays, struct ph_id user);
 /* USER has logged in now. */
-void ph_login_delays_note(struct ph_login_delays *delays, struct ph_bytes user);
+void ph_login_delays_note(struct ph_login_delays *delays, struct ph_id user);
 
 #endif

@@ -16,12 +16,12 @@ static void a_user_waits_and_others_do_not(void **state)
     struct ph_login_delays *delays = ph_login_delays_new(60, &clock);
     assert_int_equal(ph_login_delays_seconds(delays), 60);
 
-    struct ph_bytes alice = PH_BYTES("alice@example.org");
+    struct ph_id alice = ph_id_stored(PH_BYTES("alice@example.org"));
     assert_true(ph_login_delays_may_login(delays, alice));
     ph_login_delays_note(delays, alice);
     assert_false(ph_login_delays_may_login(delays, alice));
-    assert_true(ph_login_delays_may_login(delays, PH_BYTES("bob@example.org")));
-    assert_true(ph_login_delays_may_login(delays, PH_BYTES("alice@example.or")));
+    assert_true(ph_login_delays_may_login(delays, ph_id_stored(PH_BYTES("bob@example.org"))));
+    assert_true(ph_login_delays_may_login(delays, ph_id_stored(PH_BYTES("alice@example.or"))));
 
     now.mono_us += 59999999;
     assert_false(ph_login_delays_may_login(delays, alice));
@@ -37,7 +37,7 @@ static void a_second_login_counts_anew(void **state)
     struct ph_clock_manual now = {0};
     struct ph_clock clock = ph_clock_from_manual(&now);
     struct ph_login_delays *delays = ph_login_delays_new(10, &clock);
-    struct ph_bytes alice = PH_BYTES("alice@example.org");
+    struct ph_id alice = ph_id_stored(PH_BYTES("alice@example.org"));
     ph_login_delays_note(delays, alice);
     now.mono_us = 8000000;
     ph_login_delays_note(delays, alice);
@@ -57,17 +57,17 @@ static void many_users(void **state)
     char name[32];
     for (int i = 0; i < 20000; i++) {
         snprintf(name, sizeof name, "user%d@example.org", i);
-        assert_true(ph_login_delays_may_login(delays, ph_bytes_str(name)));
-        ph_login_delays_note(delays, ph_bytes_str(name));
+        assert_true(ph_login_delays_may_login(delays, ph_id_stored(ph_bytes_str(name))));
+        ph_login_delays_note(delays, ph_id_stored(ph_bytes_str(name)));
     }
     for (int i = 0; i < 20000; i++) {
         snprintf(name, sizeof name, "user%d@example.org", i);
-        assert_false(ph_login_delays_may_login(delays, ph_bytes_str(name)));
+        assert_false(ph_login_delays_may_login(delays, ph_id_stored(ph_bytes_str(name))));
     }
     now.mono_us = 10000000;
     for (int i = 0; i < 20000; i++) {
         snprintf(name, sizeof name, "user%d@example.org", i);
-        assert_true(ph_login_delays_may_login(delays, ph_bytes_str(name)));
+        assert_true(ph_login_delays_may_login(delays, ph_id_stored(ph_bytes_str(name))));
     }
     ph_login_delays_free(&delays);
 }

@@ -10,6 +10,7 @@
 
 #include "pop3/session.h"
 
+#include "mailbox/owner.h"
 #include "net/conn_certificate.h"
 #include "net/login_proxy.h"
 #include "pop3/request.h"
@@ -180,7 +181,7 @@ static void service_tls_started(struct ph_conn *conn)
 static bool service_is_engaged(struct ph_conn *conn)
 {
     const struct ph_pop3_session *session = ph_conn_session(conn);
-    return session->state != PH_POP3_AUTHORIZATION || session->is_sasl_open || session->user != NULL;
+    return session->state != PH_POP3_AUTHORIZATION || session->is_sasl_open || session->name != NULL;
 }
 
 static void service_goodbye(struct ph_conn *conn, enum ph_close_reason reason)
@@ -199,7 +200,10 @@ static void log_session(struct ph_conn *conn, const struct ph_pop3_session *sess
 {
     struct ph_log_line line;
     ph_conn_log(conn, &line, PH_LOG_INFO, "session");
-    ph_log_str(&line, "user", session->state == PH_POP3_AUTHORIZATION ? "" : session->user);
+    ph_log_bytes(&line, "user",
+                 session->user == NULL ? PH_BYTES("")
+                                       : ph_owner_address(ph_pop3_context_of(conn)->mailboxes,
+                                                          ph_id_stored(ph_bytes_str(session->user))));
     ph_log_str(&line, "tls", ph_conn_tls_version(conn));
     ph_log_u64(&line, "retrieved", session->retrieved);
     ph_log_u64(&line, "retrieved_bytes", session->retrieved_bytes);
@@ -220,6 +224,7 @@ static void service_closed(struct ph_conn *conn, enum ph_close_reason reason)
     ph_pop3_forget_retrieval(session);
     ph_maildrop_close(&session->drop);
     free(session->is_deleted);
+    free(session->user);
 }
 
 const struct ph_service ph_pop3_service = {

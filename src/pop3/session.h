@@ -41,7 +41,8 @@ struct ph_pop3_session {
     uint64_t opened_us;
     uint64_t line_us; /* when the first octets of a line came that is not complete; 0: there is none */
 
-    char *user;             /* what USER said; then the canonical name of who is logged in; NULL for nobody */
+    char *name;             /* what USER said, until the login ends; or NULL */
+    char *user;             /* the text of the id of who is logged in; NULL for nobody */
     struct ph_login *login; /* while one runs */
 
     struct ph_maildrop *drop;

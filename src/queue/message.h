@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A queued message: its envelope, and the delivery state of each recipient. Texts are NUL-terminated and never NULL.
+ *
+ * Addresses are kept as they were when the message was queued, and the id of a local one is beside it (delivery/expand/holders.h).
+ * An id that is not set stands for the first holder of its address.
  */
 #ifndef PH_QUEUE_MESSAGE_H
 #define PH_QUEUE_MESSAGE_H
 
+#include "base/id.h"
 #include "base/uuid.h"
 
 /* The NOTIFY parameter of RFC 3461. No bit set means the default: failure and delay. */
@@ -47,6 +51,7 @@ struct ph_queue_recipient {
     const char *original; /* ORCPT, with its type: "rfc822;user@example.org" */
     unsigned notify;      /* of enum ph_notify */
     struct ph_queue_result result;
+    struct ph_id holder; /* of a local address */
 };
 
 /* Why the server itself holds a message. The values are stored. */
@@ -85,8 +90,9 @@ struct ph_queue_origin {
     const char *hold_text;            /* a quarantine's reason or a limit's name; may be NULL */
     bool has_held_copy;               /* it is a bounce, and the mail that it reports is held */
     struct ph_uuid held_copy;
-    const char *owner;    /* see ph_queue_owner; NULL or empty: the message's user */
-    struct ph_bytes from; /* as in struct ph_by, for the history; may be empty */
+    const char *owner;     /* see ph_queue_owner; NULL or empty: the message's user */
+    struct ph_bytes from;  /* as in struct ph_by, for the history; may be empty */
+    struct ph_id owner_id; /* see ph_queue_owner_id */
 };
 
 struct ph_queue_message {
@@ -109,7 +115,15 @@ struct ph_queue_message {
     enum ph_hold hold;
     unsigned marks; /* of enum ph_queue_mark */
     struct ph_queue_origin origin;
+    struct ph_id user_id;       /* see ph_queue_user_id */
+    struct ph_id sender_holder; /* of a local sender */
 };
+
+/* Returns the account that submitted MESSAGE, if any. It may have been removed. */
+static inline struct ph_id ph_queue_user_id(const struct ph_queue_message *message)
+{
+    return ph_id_is_set(message->user_id) ? message->user_id : ph_id_stored(ph_bytes_str(message->user));
+}
 
 /* Returns who is responsible for MESSAGE: an account, "@domain", or nothing for the site (delivery/outgoing/owner.h). */
 static inline const char *ph_queue_owner(const struct ph_queue_message *message)
@@ -118,10 +132,24 @@ static inline const char *ph_queue_owner(const struct ph_queue_message *message)
     return owner != NULL && owner[0] != '\0' ? owner : message->user;
 }
 
+static inline struct ph_id ph_queue_owner_id(const struct ph_queue_message *message)
+{
+    const struct ph_queue_origin *origin = &message->origin;
+    if (origin->owner == NULL || origin->owner[0] == '\0') {
+        return ph_queue_user_id(message);
+    }
+    return ph_id_is_set(origin->owner_id) ? origin->owner_id : ph_id_stored(ph_bytes_str(origin->owner));
+}
+
 /* Returns the owner if that is an account, and otherwise nothing. */
 static inline const char *ph_queue_account(const struct ph_queue_message *message)
 {
     return ph_queue_owner(message)[0] == '@' ? "" : ph_queue_owner(message);
+}
+
+static inline struct ph_id ph_queue_account_id(const struct ph_queue_message *message)
+{
+    return ph_queue_owner(message)[0] == '@' ? PH_NO_ID : ph_queue_owner_id(message);
 }
 
 /* Reports whether an administrator of the whole site holds MESSAGE. */

@@ -163,11 +163,11 @@ void ph_queue_get_stats(struct ph_queue *queue, struct ph_queue_stats *out_stats
 /* Calls EACH for this server's held messages, from memory and under the queue's lock. */
 void ph_queue_each_held(struct ph_queue *queue,
                         void (*each)(const struct ph_queue_message *message, void *ctx), void *ctx);
-/* Returns the size of OWNER's messages (ph_queue_owner) on this server that were queued since SINCE_US, from memory. Each counts as
+/* Returns the size of OWNER's messages (ph_queue_owner_id) on this server that were queued since SINCE_US, from memory. Each counts as
  * at least 4 KiB. */
-uint64_t ph_queue_owner_bytes(struct ph_queue *queue, struct ph_bytes owner, uint64_t since_us);
+uint64_t ph_queue_owner_bytes(struct ph_queue *queue, struct ph_id owner, uint64_t since_us);
 /* Counts a message of BYTES while it is being stored, unless OWNER has MAX_BYTES, more than 0, queued or reserved. */
-bool ph_queue_reserve(struct ph_queue *queue, struct ph_bytes owner, uint64_t bytes, uint64_t max_bytes);
-void ph_queue_unreserve(struct ph_queue *queue, struct ph_bytes owner, uint64_t bytes);
+bool ph_queue_reserve(struct ph_queue *queue, struct ph_id owner, uint64_t bytes, uint64_t max_bytes);
+void ph_queue_unreserve(struct ph_queue *queue, struct ph_id owner, uint64_t bytes);
 
 #endif

@@ -5,6 +5,7 @@
  *     format, id (16 bytes), version, content id, sender, user, ENVID, RET, flags, attempts, size, three times, recipient count
  *     for each recipient: address, ORCPT, NOTIFY, and 0 (the result of the previous recipient) or 1 and a result
  *     a result: state, is_remote_reply, status, host, reply
+ *     optionally, ids: the user, the owner, and the holders of the sender and of the first recipients; any may be empty
  *     checksum of all the above (8 bytes, little-endian)
  *
  * The origin is stored as a last, canceled recipient with an empty address.
@@ -66,6 +67,12 @@ static size_t result_text_max(const struct ph_queue_message *message)
     return RESULT_TEXT_BYTES_MAX / results;
 }
 
+static bool has_own_owner(const struct ph_queue_message *message)
+{
+    return strcmp(ph_queue_owner(message), message->user) != 0 ||
+           !ph_id_eq(ph_queue_owner_id(message), ph_queue_user_id(message));
+}
+
 static void put_origin(struct ph_buf *out, const struct ph_queue_message *message)
 {
     const struct ph_queue_origin *origin = &message->origin;
@@ -83,7 +90,7 @@ static void put_origin(struct ph_buf *out, const struct ph_queue_message *messag
     put_number(out, PH_QUEUE_CANCELED);
     put_number(out, false);
     put_text(out, "", 0);
-    const char *owner = strcmp(ph_queue_owner(message), message->user) == 0 ? "" : origin->owner;
+    const char *owner = has_own_owner(message) ? origin->owner : "";
     const bool has_from = !origin->has_held_copy && ph_bytes_find(origin->from, ' ') == origin->from.len &&
                           origin->from.len + strlen(owner) <= PH_QUEUE_REPLY_MAX - 2;
     const struct ph_bytes first = has_from ? origin->from : ph_bytes_str(held_copy);
@@ -124,6 +131,37 @@ static void put_recipients(struct ph_buf *out, const struct ph_queue_message *me
     }
 }
 
+static void put_id(struct ph_buf *out, struct ph_id id)
+{
+    ph_buf_bytes(out, id.text);
+    ph_buf_byte(out, 0);
+}
+
+static struct ph_id unless_same(struct ph_id id, const char *address)
+{
+    return ph_bytes_eq(id.text, ph_bytes_str(address)) ? PH_NO_ID : id;
+}
+
+static void put_ids(struct ph_buf *out, const struct ph_queue_message *message)
+{
+    const struct ph_id user = unless_same(message->user_id, message->user);
+    const struct ph_id owner = message->origin.entry != 0 && has_own_owner(message)
+                                   ? unless_same(message->origin.owner_id, message->origin.owner)
+                                   : PH_NO_ID;
+    unsigned count = message->recipient_count;
+    while (count > 0 && !ph_id_is_set(message->recipients[count - 1].holder)) {
+        count--;
+    }
+    if (count > 0 || ph_id_is_set(user) || ph_id_is_set(owner) || ph_id_is_set(message->sender_holder)) {
+        put_id(out, user);
+        put_id(out, owner);
+        put_id(out, message->sender_holder);
+    }
+    for (unsigned i = 0; i < count; i++) {
+        put_id(out, message->recipients[i].holder);
+    }
+}
+
 void ph_queue_record_seal(struct ph_buf *record)
 {
     uint64_t checksum = ph_check(ph_buf_view(record));
@@ -157,6 +195,7 @@ void ph_queue_record_encode(const struct ph_queue_snapshot *snapshot, struct ph_
     put_number(out, message->not_before_us);
     put_number(out, message->next_attempt_us);
     put_recipients(out, message);
+    put_ids(out, message);
     ph_queue_record_seal(out);
 }
 
@@ -227,6 +266,24 @@ static void take_recipients(struct input *in, struct ph_queue_message *message)
             result = take_result(in);
         }
         recipient->result = result;
+    }
+}
+
+static struct ph_id take_id(struct input *in)
+{
+    return ph_id_stored(ph_bytes_str(take_text(in, PH_ID_MAX)));
+}
+
+static void take_ids(struct input *in, struct ph_queue_message *message)
+{
+    if (in->rest.len == 0) {
+        return;
+    }
+    message->user_id = take_id(in);
+    message->origin.owner_id = take_id(in);
+    message->sender_holder = take_id(in);
+    for (unsigned i = 0; i < message->recipient_count && in->rest.len > 0; i++) {
+        message->recipients[i].holder = take_id(in);
     }
 }
 
@@ -328,6 +385,7 @@ int ph_queue_record_decode(struct ph_bytes record, struct ph_queue_snapshot *out
     }
     take_envelope(&in, message);
     take_recipients(&in, message);
+    take_ids(&in, message);
     if (in.is_malformed || in.rest.len > 0) {
         free(message->recipients);
         *out_snapshot = (struct ph_queue_snapshot){0};

@@ -119,6 +119,37 @@ static void the_origin_survives_as_a_last_recipient(void **state)
     ph_buf_fini(&record);
 }
 
+static void ids_are_kept_beside_their_addresses(void **state)
+{
+    (void)state;
+    const struct ph_id first = ph_id_stored(PH_BYTES("al@a.test"));
+    const struct ph_id second = ph_id_stored(PH_BYTES("al@a.test#17"));
+    struct ph_queue_recipient recipients[] = {
+        {"x@c.test", ""}, {"al+x@a.test", "", .holder = second}, {"y@c.test", ""}};
+    const struct ph_queue_message message = {.sender = "bo@b.test",
+                                             .user = "bo@b.test",
+                                             .recipients = recipients,
+                                             .recipient_count = 3,
+                                             .origin = {.entry = 6, .owner = "al@a.test", .owner_id = second},
+                                             .user_id = first,
+                                             .sender_holder = first};
+    struct ph_buf record = PH_BUF(SIZE_MAX);
+    struct ph_queue_snapshot read;
+    ph_queue_record_encode(&(struct ph_queue_snapshot){.message = message}, &record);
+    assert_int_equal(ph_queue_record_decode(ph_buf_view(&record), &read, NULL), PH_OK);
+    assert_int_equal(read.message.recipient_count, 3);
+    assert_string_equal(read.message.user, "bo@b.test");
+    assert_string_equal(ph_queue_owner(&read.message), "al@a.test");
+    assert_true(ph_id_eq(ph_queue_user_id(&read.message), first) &&
+                ph_id_eq(read.message.sender_holder, first));
+    assert_true(ph_id_eq(ph_queue_owner_id(&read.message), second));
+    for (unsigned i = 0; i < 3; i++) {
+        assert_true(ph_id_eq(read.message.recipients[i].holder, recipients[i].holder));
+    }
+    free(read.message.recipients);
+    ph_buf_fini(&record);
+}
+
 static void assert_refused(struct ph_buf *record, const char *reason)
 {
     struct ph_queue_snapshot snapshot;
@@ -152,6 +183,7 @@ int main(void)
         cmocka_unit_test(format_1_is_read_and_written),
         cmocka_unit_test(a_message_with_the_most_recipients_keeps_its_origin),
         cmocka_unit_test(the_origin_survives_as_a_last_recipient),
+        cmocka_unit_test(ids_are_kept_beside_their_addresses),
         cmocka_unit_test(damaged_truncated_and_newer_records_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,7 +8,7 @@ enum { MESSAGE_BYTES_MIN = 4096 }; /* so that a limit also bounds the memory of 
 struct share {
     struct ph_map_node node;
     uint64_t bytes;
-    /* The part that was queued before SINCE_US, when the name had another holder. */
+    /* The part that was queued before SINCE_US, when the domain or the address had another holder. */
     uint64_t earlier_bytes;
     uint64_t since_us;
     uint64_t reserved_bytes; /* for messages that are being stored */
@@ -17,12 +17,13 @@ struct share {
 
 static bool has_owner(const void *item, const void *owner)
 {
-    return ph_bytes_eq(ph_bytes_str(((const struct share *)item)->owner), *(const struct ph_bytes *)owner);
+    return ph_bytes_eq(ph_bytes_str(((const struct share *)item)->owner),
+                       ((const struct ph_id *)owner)->text);
 }
 
-static struct share *find(const struct ph_queue *queue, struct ph_bytes owner)
+static struct share *find(const struct ph_queue *queue, struct ph_id owner)
 {
-    return ph_map_find(&queue->shares, ph_hash_bytes(owner), has_owner, &owner);
+    return ph_map_find(&queue->shares, ph_hash_bytes(owner.text), has_owner, &owner);
 }
 
 static uint64_t weight_of(const struct ph_queue_message *message)
@@ -30,13 +31,13 @@ static uint64_t weight_of(const struct ph_queue_message *message)
     return message->size > MESSAGE_BYTES_MIN ? message->size : MESSAGE_BYTES_MIN;
 }
 
-static struct share *find_or_add(struct ph_queue *queue, struct ph_bytes owner)
+static struct share *find_or_add(struct ph_queue *queue, struct ph_id owner)
 {
     struct share *share = find(queue, owner);
     if (share == NULL) {
-        share = ph_zalloc(sizeof *share + owner.len + 1);
-        memcpy(share->owner, owner.ptr, owner.len);
-        ph_map_add(&queue->shares, &share->node, ph_hash_bytes(owner));
+        share = ph_zalloc(sizeof *share + owner.text.len + 1);
+        memcpy(share->owner, owner.text.ptr, owner.text.len);
+        ph_map_add(&queue->shares, &share->node, ph_hash_bytes(owner.text));
     }
     return share;
 }
@@ -51,8 +52,8 @@ static void free_if_unused(struct ph_queue *queue, struct share *share)
 
 void ph_queue_share_add(struct ph_queue *queue, const struct ph_queue_message *message)
 {
-    const struct ph_bytes owner = ph_bytes_str(ph_queue_owner(message));
-    if (owner.len == 0) {
+    const struct ph_id owner = ph_queue_owner_id(message);
+    if (!ph_id_is_set(owner)) {
         return;
     }
     struct share *share = find_or_add(queue, owner);
@@ -62,7 +63,7 @@ void ph_queue_share_add(struct ph_queue *queue, const struct ph_queue_message *m
 
 void ph_queue_share_remove(struct ph_queue *queue, const struct ph_queue_message *message)
 {
-    struct share *share = find(queue, ph_bytes_str(ph_queue_owner(message)));
+    struct share *share = find(queue, ph_queue_owner_id(message));
     if (share == NULL) {
         return;
     }
@@ -77,13 +78,14 @@ static void split(const struct ph_queue *queue, struct share *share, uint64_t si
     share->earlier_bytes = 0;
     for (const struct ph_queue_item *item = ph_map_first(&queue->items); item != NULL;
          item = ph_map_next(&queue->items, &item->node)) {
-        if (item->message.queued_us < since_us && strcmp(ph_queue_owner(&item->message), share->owner) == 0) {
+        if (item->message.queued_us < since_us &&
+            ph_bytes_eq(ph_queue_owner_id(&item->message).text, ph_bytes_str(share->owner))) {
             share->earlier_bytes += weight_of(&item->message);
         }
     }
 }
 
-uint64_t ph_queue_owner_bytes(struct ph_queue *queue, struct ph_bytes owner, uint64_t since_us)
+uint64_t ph_queue_owner_bytes(struct ph_queue *queue, struct ph_id owner, uint64_t since_us)
 {
     pthread_mutex_lock(&queue->lock);
     struct share *share = find(queue, owner);
@@ -95,7 +97,7 @@ uint64_t ph_queue_owner_bytes(struct ph_queue *queue, struct ph_bytes owner, uin
     return bytes;
 }
 
-bool ph_queue_reserve(struct ph_queue *queue, struct ph_bytes owner, uint64_t bytes, uint64_t max_bytes)
+bool ph_queue_reserve(struct ph_queue *queue, struct ph_id owner, uint64_t bytes, uint64_t max_bytes)
 {
     pthread_mutex_lock(&queue->lock);
     struct share *share = find_or_add(queue, owner);
@@ -105,7 +107,7 @@ bool ph_queue_reserve(struct ph_queue *queue, struct ph_bytes owner, uint64_t by
     return has_room;
 }
 
-void ph_queue_unreserve(struct ph_queue *queue, struct ph_bytes owner, uint64_t bytes)
+void ph_queue_unreserve(struct ph_queue *queue, struct ph_id owner, uint64_t bytes)
 {
     pthread_mutex_lock(&queue->lock);
     struct share *share = find(queue, owner);

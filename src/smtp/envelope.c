@@ -53,9 +53,9 @@ struct ph_delivery *ph_smtp_new_delivery(struct ph_conn *conn, const struct ph_s
     const struct ph_smtp_context *context = ph_smtp_context_of(conn);
     const struct ph_origin origin = {
         .entry = ph_smtp_entry_of(conn, session),
-        .account = ph_bytes_str(context->local != NULL
-                                    ? ph_smtp_local_account(ph_smtp_local_uid(conn), ph_conn_arena(conn))
-                                    : session->user),
+        .account = context->local != NULL
+                       ? ph_smtp_local_account(ph_smtp_local_uid(conn), ph_conn_arena(conn))
+                       : ph_id_stored(ph_bytes_str(session->user_id)),
         .by = {session->protocol == PH_SMTP_LMTP ? "LMTP" : "ESMTP", ph_conn_id(conn), ph_conn_peer(conn)},
     };
     return ph_delivery_new(context->deliveries, &origin, sender);

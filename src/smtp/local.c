@@ -109,9 +109,9 @@ const char *ph_smtp_local_extension(struct ph_conn *conn, struct ph_error *err)
 
 /* ---- A message ---- */
 
-const char *ph_smtp_local_account(uid_t uid, struct ph_arena *arena)
+struct ph_id ph_smtp_local_account(uid_t uid, struct ph_arena *arena)
 {
-    return ph_arena_printf(arena, "uid:%u", (unsigned)uid);
+    return ph_id_stored(ph_bytes_str(ph_arena_printf(arena, "uid:%u", (unsigned)uid)));
 }
 
 void ph_smtp_local_trace(uid_t uid, struct ph_arena *arena, struct ph_trace *trace)

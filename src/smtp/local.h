@@ -38,7 +38,7 @@ bool ph_smtp_local_allows(const struct ph_smtp_local *local, uid_t uid);
 int ph_smtp_local_names(const struct ph_smtp_context *context, struct ph_arena *arena,
                         struct ph_local_names *out_names, struct ph_error *err) PH_MUST_USE;
 /* Returns "uid:N". */
-const char *ph_smtp_local_account(uid_t uid, struct ph_arena *arena);
+struct ph_id ph_smtp_local_account(uid_t uid, struct ph_arena *arena);
 /* Makes TRACE that of a local submission by UID. */
 void ph_smtp_local_trace(uid_t uid, struct ph_arena *arena, struct ph_trace *trace);
 

@@ -24,7 +24,7 @@ static void end_login(struct ph_conn *conn, const struct ph_smtp_session *sessio
                       const struct ph_error *failure)
 {
     struct ph_log_line line;
-    ph_conn_login_ended(conn, &line, ph_login_user(session->login), failure, NULL, session->command_us);
+    ph_conn_login_ended(conn, &line, ph_login_name(session->login), failure, NULL, session->command_us);
     ph_log_end(&line);
 }
 
@@ -47,8 +47,9 @@ static enum ph_step login_resumed(struct ph_conn *conn, struct ph_smtp_session *
             ph_smtp_forget_login(session);
             return ph_smtp_respond(conn, PH_SMTP_REPLY_LOGIN_CONNECTIONS);
         }
-        session->user = ph_bytes_dup(ph_login_user(session->login));
-        ph_conn_set_user(conn, session->user);
+        session->user = ph_bytes_dup(ph_login_name(session->login));
+        session->user_id = ph_bytes_dup(ph_login_user(session->login).text);
+        ph_conn_set_user(conn, ph_id_stored(ph_bytes_str(session->user_id)));
         ph_smtp_forget_login(session);
         return ph_smtp_respond(conn, PH_SMTP_REPLY_LOGGED_IN);
     }

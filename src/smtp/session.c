@@ -337,9 +337,11 @@ static void service_tls_started(struct ph_conn *conn)
 {
     struct ph_smtp_session *session = ph_conn_session(conn);
     ph_smtp_forget_login(session);
-    ph_conn_set_user(conn, NULL);
+    ph_conn_set_user(conn, PH_NO_ID);
     free(session->user);
+    free(session->user_id);
     session->user = NULL;
+    session->user_id = NULL;
     free(session->hello);
     session->hello = NULL;
     session->needs_hello = true;
@@ -406,6 +408,7 @@ static void service_closed(struct ph_conn *conn, enum ph_close_reason reason)
     ph_smtp_end_transaction(session);
     ph_smtp_filters_close(session);
     free(session->user);
+    free(session->user_id);
     free(session->hello);
 }
 

@@ -93,7 +93,8 @@ struct ph_smtp_session {
     const struct ph_smtp_row *row; /* the command that runs */
     ph_smtp_continue *resume;
     char *hello;        /* what the client calls itself */
-    char *user;         /* who is logged in; NULL for nobody */
+    char *user;         /* the address of who is logged in; NULL for nobody */
+    char *user_id;      /* the text of their id */
     char mechanism[16]; /* of the login, in uppercase */
     struct ph_login *login;
     struct ph_smtp_transaction *transaction;

@@ -38,7 +38,7 @@ sources = files(
   'key/master_key.c',
   'mailbox/acl.c',
   'mailbox/annotation.c',
-  'mailbox/annotation_move.c',
+  'mailbox/annotation_clear.c',
   'mailbox/counter.c',
   'mailbox/expunged.c',
   'mailbox/import_state.c',

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Walks the users. The checkpoint is the name of the last one who was finished, in the order in which the store lists them. */
+/* Walks the users. The checkpoint is the address of the last one who was finished, in the order in which the store lists them. */
+#include "account/ids.h"
 #include "account/listing.h"
 #include "base/text/spelling.h"
 #include "mailbox/tree/uses.h"
@@ -11,7 +12,7 @@ enum { OUT_OF_BUDGET = 1, BUDGET_PER_MAILBOX = 20, NAME_BYTES_MAX = 4096 };
 struct run {
     struct ph_expiry e;
     struct ph_by by;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_expire_folders folders;
     struct ph_expire_journals journals;
     bool has_folders;
@@ -52,7 +53,7 @@ static int expire_folders(void *ctx, struct ph_error *err)
                                                            &run->folders, err);
     run->has_folders = result == PH_OK;
     /* A journal protects only from what does not name its user. */
-    if (result == PH_OK && (options->follows_rules || options->user.len == 0)) {
+    if (result == PH_OK && (options->follows_rules || !ph_id_is_set(options->user))) {
         result = ph_expire_journals_find(&run->journals, options->accounts, options->subaddress_separator,
                                          run->user, &journal, err);
     }
@@ -81,7 +82,7 @@ static int save(struct run *run, struct ph_error *err)
     return position.len == 0 ? PH_OK : ph_long_walk_write_checkpoint(&run->e.walk, &position, err);
 }
 
-static int expire_user(struct ph_bytes user, void *ctx)
+static int expire_user(struct ph_id user, void *ctx)
 {
     struct run *run = ctx;
     struct ph_expiry *e = &run->e;
@@ -99,21 +100,22 @@ static int expire_user(struct ph_bytes user, void *ctx)
     int result = is_covered ? ph_long_walk_retry(&e->walk, expire_folders, e->err) : PH_OK;
     if (result == PH_ECORRUPT || result == PH_EFULL || result == PH_ELIMIT) {
         if (run->damage.code == PH_OK) {
-            (void)ph_fail(&run->damage, result, "%s: %s", ph_arena_strdup(&e->arena, user), e->err->text);
+            (void)ph_fail(&run->damage, result, "%s: %s",
+                          ph_arena_strdup(&e->arena, ph_user_name(options->accounts, user)), e->err->text);
         }
     } else if (result != PH_OK) {
         return result;
     }
     e->counts->users++;
     ph_buf_clear(&run->finished);
-    ph_buf_bytes(&run->finished, user);
+    ph_buf_bytes(&run->finished, ph_user_name(options->accounts, user));
     result = ph_long_walk_wants_save(&e->walk) ? save(run, e->err) : PH_OK;
     return result == PH_OK ? ph_long_walk_pace(&e->walk, 0, e->err) : result;
 }
 
 /* ---- Many users ---- */
 
-static int count_user(struct ph_bytes user, void *ctx)
+static int count_user(struct ph_id user, void *ctx)
 {
     (void)user;
     ((struct ph_expire_counts *)ctx)->users_all++;
@@ -155,13 +157,13 @@ int ph_expire_run(const struct ph_expire_options *options, struct ph_expire_coun
                   struct ph_error *err)
 {
     static const char *const passes[] = {"users", NULL};
-    *out_counts = (struct ph_expire_counts){.users_all = options->user.len > 0 ? 1 : 0};
+    *out_counts = (struct ph_expire_counts){.users_all = ph_id_is_set(options->user) ? 1 : 0};
     if (options->follows_rules && options->change == NULL &&
         !ph_rules_exist(options->accounts, PH_RULE_RETENTION)) {
         return PH_OK;
     }
-    const bool has_checkpoint =
-        options->follows_rules && !options->is_dry_run && options->user.len == 0 && options->domain.len == 0;
+    const bool has_checkpoint = options->follows_rules && !options->is_dry_run &&
+                                !ph_id_is_set(options->user) && options->domain.len == 0;
     struct run run = {
         .e = {.options = options,
               .access = {.is_administrator = true, .by = options->follows_rules ? &run.by : options->by},
@@ -185,7 +187,7 @@ int ph_expire_run(const struct ph_expire_options *options, struct ph_expire_coun
     ph_long_walk_begin(&run.e.walk);
     ph_arena_init(&run.e.arena, 0);
     ph_expire_journals_init(&run.journals);
-    int result = options->user.len > 0 ? expire_user(options->user, &run) : expire_users(&run);
+    int result = ph_id_is_set(options->user) ? expire_user(options->user, &run) : expire_users(&run);
     if (result == PH_OK && run.damage.code != PH_OK) {
         *err = run.damage;
         result = run.damage.code;

@@ -28,7 +28,7 @@ enum { PH_EXPIRE_GRACE_DAYS = 14 };
 
 /* The result for one mailbox. */
 struct ph_expire_found {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes mailbox;
     uint64_t messages;
     uint64_t octets;
@@ -54,7 +54,7 @@ struct ph_expire_options {
     struct ph_mailboxes *mailboxes;
     const struct ph_clock *clock;
     char subaddress_separator; /* for the addresses of journals */
-    struct ph_bytes user;      /* empty: all of DOMAIN */
+    struct ph_id user;         /* not set: all of DOMAIN */
     struct ph_bytes domain;    /* empty: all */
     struct ph_bytes mailbox;   /* only this one; empty: all */
     uint64_t age_ms;           /* without `follows_rules`; 0: every message, also one without a date */

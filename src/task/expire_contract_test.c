@@ -2,6 +2,7 @@
 /*
  * Old and young mail of two users: what is deleted, what is only counted, and what stays.
  */
+#include "account/ids.h"
 #include "task/expire.h"
 
 #include <setjmp.h>
@@ -20,6 +21,7 @@
 #include "migrate/import_store.h"
 #include "migrate/import_wire.h"
 
+#define ID(text) ph_id_stored(ph_bytes_str(text))
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"
 
@@ -62,7 +64,7 @@ static void add(struct fixture *f, const char *user, const char *mailbox, unsign
         assert_int_equal(ph_spool_write(&batch, ph_bytes_str(text), &f->err), PH_OK);
     }
     const struct ph_import_store store = {f->mail.mailboxes, f->mail.blobs};
-    const struct ph_import_into into = {.user = ph_bytes_str(user), .mailbox = ph_bytes_str(mailbox)};
+    const struct ph_import_into into = {.user = ID(user), .mailbox = ph_bytes_str(mailbox)};
     assert_int_equal(ph_import_put(&store, &into, &batch, &f->mail.arena, ignore, NULL, &f->err), PH_OK);
     ph_buf_fini(&line);
     ph_spool_fini(&batch);
@@ -82,7 +84,7 @@ static int set_up(void **state)
     assert_int_equal(ph_domain_add(f.accounts, PH_BYTES("example.org"), &f.err), PH_OK);
     assert_int_equal(ph_user_add(f.accounts, PH_BYTES(ALICE), PH_BYTES("secret"), &f.err), PH_OK);
     assert_int_equal(ph_user_add(f.accounts, PH_BYTES(BOB), PH_BYTES("secret"), &f.err), PH_OK);
-    assert_int_equal(ph_mailbox_create(f.mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    assert_int_equal(ph_mailbox_create(f.mail.mailboxes, &ph_test_mail_administrator, ID(ALICE),
                                        PH_BYTES("Archive"), &f.err),
                      PH_OK);
     add(&f, ALICE, "INBOX", 40, 3);
@@ -145,9 +147,8 @@ static void old_mail_of_everybody_goes(void **state)
     assert_int_equal(ph_test_mail_list(&f->mail, ALICE, "Archive", NULL, 0), 0);
     assert_int_equal(ph_test_mail_list(&f->mail, BOB, "INBOX", NULL, 0), 0);
     struct ph_quota quota;
-    assert_int_equal(
-        ph_quota_get(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE), &quota, &f->err),
-        PH_OK);
+    assert_int_equal(ph_quota_get(f->mail.mailboxes, &ph_test_mail_administrator, ID(ALICE), &quota, &f->err),
+                     PH_OK);
     assert_int_equal(quota.usage.messages, 2);
 
     options = options_of(f);
@@ -168,7 +169,7 @@ static void a_mailbox_that_is_renamed_during_a_run_is_skipped(void **state)
     struct fixture *f = *state;
     struct ph_expire_options options = options_of(f);
     struct ph_expire_counts counts;
-    options.user = PH_BYTES(ALICE);
+    options.user = ID(ALICE);
     options.found = rename_archive; /* called after INBOX */
     assert_int_equal(ph_expire_run(&options, &counts, &f->err), PH_OK);
     assert_int_equal(counts.expired, 3);
@@ -180,7 +181,7 @@ static void one_mailbox_of_one_user_is_enough(void **state)
     struct fixture *f = *state;
     struct ph_expire_options options = options_of(f);
     struct ph_expire_counts counts;
-    options.user = PH_BYTES(ALICE);
+    options.user = ID(ALICE);
     options.mailbox = PH_BYTES("Archive");
     assert_int_equal(ph_expire_run(&options, &counts, &f->err), PH_OK);
     assert_int_equal(counts.users, 1);
@@ -227,7 +228,7 @@ static void set_rule(struct fixture *f, const char *scope, const char *key, cons
 
 static void create(struct fixture *f, const char *name, unsigned uses)
 {
-    assert_int_equal(ph_mailbox_create_for(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    assert_int_equal(ph_mailbox_create_for(f->mail.mailboxes, &ph_test_mail_administrator, ID(ALICE),
                                            ph_bytes_str(name), uses, &f->err),
                      PH_OK);
 }
@@ -261,7 +262,7 @@ static void trash_counts_from_the_arrival(void **state)
     add(f, ALICE, "Project", 90, 2);
     const uint64_t imported_us = moment();
     move_one(f, "Archive", "Bin");
-    assert_int_equal(ph_mailbox_rename(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    assert_int_equal(ph_mailbox_rename(f->mail.mailboxes, &ph_test_mail_administrator, ID(ALICE),
                                        PH_BYTES("Project"), PH_BYTES("Bin.Project"), &f->err),
                      PH_OK);
     const uint64_t moved_us = moment();
@@ -351,19 +352,18 @@ static void an_interrupted_run_resumes(void **state)
     assert_int_equal(run(f, days_after(f, moment(), 1)).users, 2);
 }
 
-static void a_user_who_is_being_renamed_is_skipped(void **state)
+static void the_mail_of_a_renamed_user_expires(void **state)
 {
     struct fixture *f = *state;
     set_rule(f, "*", "m:*", "1");
-    assert_int_equal(ph_account_state_set(ph_accounts_states(f->accounts), PH_ACCOUNT_MOVING_TO,
-                                          PH_BYTES(ALICE), PH_BYTES("alicia@example.org"), &f->err),
+    assert_int_equal(ph_id_rename(f->accounts, ID(ALICE), PH_BYTES("alicia@example.org"), PH_NO_ID, &f->err),
                      PH_OK);
     struct ph_expire_options options = days_after(f, moment(), 1);
-    assert_int_equal(run(f, options).expired, 1);
-    assert_int_equal(count_in(f, "INBOX"), 5);
     options.is_dry_run = true;
     options.budget = 1;
     assert_true(run(f, options).is_partial);
+    assert_int_equal(run(f, days_after(f, moment(), 1)).expired, 7);
+    assert_int_equal(count_in(f, "INBOX"), 0);
 }
 
 int main(void)
@@ -376,7 +376,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_mailbox_waits_after_it_gains_or_loses_a_use, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_rule_reads_only_what_can_be_due, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_interrupted_run_resumes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_user_who_is_being_renamed_is_skipped, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_mail_of_a_renamed_user_expires, set_up, tear_down),
     };
     int failed = 0;
     for (unsigned i = 0; i < ph_test_imap_engine_count; i++) {

@@ -19,7 +19,7 @@ static int add_folder(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct reading *reading = ctx;
     struct ph_expire_folder folder = {.mailbox = *mailbox};
-    folder.mailbox.user = ph_arena_bytes(reading->arena, mailbox->user);
+    folder.mailbox.user = ph_id_copy(reading->arena, mailbox->user);
     folder.mailbox.name = ph_arena_bytes(reading->arena, mailbox->name);
     ph_array_push(&reading->folders->list, folder);
     ph_uses_see(&reading->uses, mailbox);
@@ -133,7 +133,7 @@ static void add_levels(const struct reading *reading, struct ph_expire_folder *f
 }
 
 /* The notes are read last, so a name or a special use is never seen without the time of its change. */
-int ph_expire_folders_read(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
+int ph_expire_folders_read(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_arena *arena,
                            struct ph_expire_folders *folders, struct ph_error *err)
 {
     const struct ph_access access = {.user = user, .is_administrator = true};
@@ -163,7 +163,7 @@ static bool is_within(const struct ph_mailbox_level *level, struct ph_bytes name
 }
 
 /* A note changes nothing while the mailbox has its name, so the rename may still fail. */
-static int note_rules(struct ph_accounts *accounts, struct ph_mailboxes *mailboxes, struct ph_bytes user,
+static int note_rules(struct ph_accounts *accounts, struct ph_mailboxes *mailboxes, struct ph_id user,
                       struct ph_bytes from, struct ph_error *err)
 {
     struct ph_plan plan;
@@ -189,7 +189,7 @@ static int note_rules(struct ph_accounts *accounts, struct ph_mailboxes *mailbox
 }
 
 int ph_expire_folders_rename(struct ph_accounts *accounts, struct ph_mailboxes *mailboxes,
-                             const struct ph_access *access, struct ph_bytes user, struct ph_bytes from,
+                             const struct ph_access *access, struct ph_id user, struct ph_bytes from,
                              struct ph_bytes to, struct ph_error *err)
 {
     PH_TRY(ph_rules_exist(accounts, PH_RULE_RETENTION) ? note_rules(accounts, mailboxes, user, from, err)

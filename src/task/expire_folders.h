@@ -31,7 +31,7 @@ struct ph_expire_folders {
 };
 
 /* Replaces the list, with three statements. Names are in ARENA. */
-int ph_expire_folders_read(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
+int ph_expire_folders_read(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_arena *arena,
                            struct ph_expire_folders *folders, struct ph_error *err) PH_MUST_USE;
 void ph_expire_horizon_put(const struct ph_mailbox *mailbox, const struct ph_expire_horizon *horizon,
                            struct ph_plan *plan);
@@ -39,7 +39,7 @@ void ph_expire_horizon_put(const struct ph_mailbox *mailbox, const struct ph_exp
 /* Renames as ph_mailbox_rename does. It first notes the rule of each mailbox that moves, which then still applies outside Trash and Junk
  * (delivery/policy/retention.h). */
 int ph_expire_folders_rename(struct ph_accounts *accounts, struct ph_mailboxes *mailboxes,
-                             const struct ph_access *access, struct ph_bytes user, struct ph_bytes from,
+                             const struct ph_access *access, struct ph_id user, struct ph_bytes from,
                              struct ph_bytes to, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -2,6 +2,7 @@
 #include "task/expire_journals.h"
 
 #include "account/account_state.h"
+#include "account/ids.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
 
@@ -17,7 +18,7 @@ void ph_expire_journals_fini(struct ph_expire_journals *journals)
     ph_arena_fini(&journals->arena);
 }
 
-static void add_user(struct ph_expire_journals *journals, struct ph_accounts *accounts, struct ph_bytes user,
+static void add_user(struct ph_expire_journals *journals, struct ph_accounts *accounts, struct ph_id user,
                      const struct ph_rule *setting)
 {
     ph_array_push(&journals->exemptions,
@@ -34,7 +35,7 @@ static int add_journal(struct ph_expire_journals *journals, struct ph_accounts *
     if (address.len == 0 || ph_policy_is_weakest(setting)) {
         return PH_OK;
     }
-    add_user(journals, accounts, address, setting);
+    add_user(journals, accounts, ph_reference_id(ph_term_id(setting->value).text, &journals->arena), setting);
     const int result = ph_recipient_expand(accounts, separator, address, &journals->arena, &targets, &cause);
     if (result != PH_OK && result != PH_ENOTFOUND && result != PH_EDENIED) {
         return ph_fail(err, PH_EUNAVAILABLE, "cannot find out who gets a journal: %.160s", cause.text);
@@ -64,11 +65,11 @@ static int refresh(struct ph_expire_journals *journals, struct ph_accounts *acco
 }
 
 int ph_expire_journals_find(struct ph_expire_journals *journals, struct ph_accounts *accounts,
-                            char subaddress_separator, struct ph_bytes user,
+                            char subaddress_separator, struct ph_id user,
                             const struct ph_rule **out_exemption, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    const struct ph_bytes account = ph_term_account(accounts, user, &arena);
+    const struct ph_bytes account = ph_term_account(user, &arena);
     const struct ph_rule *found = NULL;
     PH_TRY(refresh(journals, accounts, subaddress_separator, err));
     for (size_t i = 0; i < journals->exemptions.count; i++) {

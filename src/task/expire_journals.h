@@ -16,7 +16,7 @@ void ph_expire_journals_init(struct ph_expire_journals *journals);
 void ph_expire_journals_fini(struct ph_expire_journals *journals);
 /* Finds the exemption of USER, or NULL. It is valid until the next call. The journals are read again after a change of any rule. */
 int ph_expire_journals_find(struct ph_expire_journals *journals, struct ph_accounts *accounts,
-                            char subaddress_separator, struct ph_bytes user,
+                            char subaddress_separator, struct ph_id user,
                             const struct ph_rule **out_exemption, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -74,32 +74,21 @@ static const struct ph_rule *rule_after_change(struct visit *v, bool *out_is_con
     return rule;
 }
 
-/* During and after a rename, a name may not lead to its account's rules, among them an exemption. */
-static bool has_settled_name(const struct visit *v)
-{
-    struct ph_account_states *states = ph_accounts_states(v->e->options->accounts);
-    const struct ph_bytes user = v->folder->mailbox.user;
-    return ph_account_check_not_moving(states, user, NULL) == PH_OK &&
-           !ph_account_state_get(states, PH_ACCOUNT_RENAMED, user, NULL, NULL);
-}
-
 /* For a run with one age. Nothing protects a mailbox that is named together with its user. */
 static bool is_protected(struct visit *v)
 {
     const struct ph_expire_options *options = v->e->options;
-    const enum ph_scope_level level = options->user.len > 0     ? PH_SCOPE_USER
-                                      : options->domain.len > 0 ? PH_SCOPE_DOMAIN
-                                                                : PH_SCOPE_SITE;
+    const enum ph_scope_level level = ph_id_is_set(options->user) ? PH_SCOPE_USER
+                                      : options->domain.len > 0   ? PH_SCOPE_DOMAIN
+                                                                  : PH_SCOPE_SITE;
     const struct ph_rule *rule =
         ph_retention_find(options->accounts, v->folder->mailbox.user, &v->folder->level, NULL, &v->arena);
-    return ph_retention_protects(rule, level, options->mailbox.len > 0) ||
-           (level != PH_SCOPE_USER && !has_settled_name(v));
+    return ph_retention_protects(rule, level, options->mailbox.len > 0);
 }
 
 static const struct ph_rule *find_rule(struct visit *v, bool *out_is_concerned)
 {
     const struct ph_rule *rule = rule_after_change(v, out_is_concerned);
-    *out_is_concerned = *out_is_concerned && has_settled_name(v);
     return *out_is_concerned ? rule : NULL;
 }
 
@@ -347,7 +336,7 @@ static int expire_messages(struct visit *v)
         const size_t count = v->old.count - at < BATCH ? v->old.count - at : BATCH;
         ph_arena_reset(&v->arena);
         result = options->is_dry_run ? PH_OK : check_name(v);
-        if (result == PH_ENOTFOUND && options->user.len > 0 && options->mailbox.len > 0) {
+        if (result == PH_ENOTFOUND && ph_id_is_set(options->user) && options->mailbox.len > 0) {
             return ph_fail(v->e->err, PH_ECONFLICT, "the mailbox was renamed or deleted during the command");
         }
         if (result == PH_ENOTFOUND) {

@@ -11,7 +11,7 @@ struct filling {
     struct ph_error *err;
 };
 
-static int fill(struct ph_bytes owner, void *ctx)
+static int fill(struct ph_id owner, void *ctx)
 {
     const struct filling *filling = ctx;
     return ph_catalog_settle(filling->mailboxes, owner, NULL, filling->err);

@@ -58,17 +58,17 @@ static int choose_name(struct ph_script_catalog *james, struct ph_script_info *s
     const char *const names[] = {name, ph_arena_printf(james->arena, "%s-posthouse", name),
                                  ph_arena_printf(james->arena, "posthouse-%s", id)};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        struct ph_bytes present = content;
+        struct ph_script_text present = {.content = content};
         script->name = ph_bytes_str(names[i]);
         PH_TRY(find(james, script->name) == NULL ? PH_OK
                                                  : james_layout->get(james, script->name, &present, err));
-        if (ph_bytes_eq(present, content) && script->name.len <= PH_SCRIPT_NAME_MAX) {
+        if (ph_bytes_eq(present.content, content) && script->name.len <= PH_SCRIPT_NAME_MAX) {
             return PH_OK;
         }
     }
     return ph_fail(err, PH_ECONFLICT,
                    "%s: no name is free for the Sieve script \"%s\"; rename one of James's",
-                   ph_arena_strdup(james->arena, james->user), name);
+                   ph_arena_strdup(james->arena, james->user.text), name);
 }
 
 /* Copies SCRIPT of OWN, and activates it if it is to run. It reads James's scripts afresh, because each copy changes them. */
@@ -78,18 +78,18 @@ static int copy(const struct moving *moving, struct ph_script_catalog own, struc
     PH_LOCAL_BUF(text, SIZE_MAX);
     PH_LOCAL(catalog_fini) struct ph_script_catalog james = {own.mailboxes, own.user, &arena};
     const struct ph_upgrade_report *report = moving->upgrade->report;
-    const char *user = ph_arena_strdup(&arena, own.user);
+    const char *user = ph_arena_strdup(&arena, own.user.text);
     const char *name = ph_arena_strdup(&arena, script.name);
-    struct ph_bytes content = {0};
+    struct ph_script_text stored = {0};
     own.arena = &arena;
     ph_plan_init(&james.plan, &arena);
-    const int found = own_layout->get(&own, script.name, &content, moving->err);
+    const int found = own_layout->get(&own, script.name, &stored, moving->err);
     if (found == PH_ENOTFOUND) {
         ph_upgrade_say(report, "%s: the Sieve script \"%s\" has no content, and is left out", user, name);
         return PH_OK;
     }
     PH_TRY(found);
-    put_as_utf8(content, &text);
+    put_as_utf8(stored.content, &text);
     PH_TRY(james_layout->read(&james, moving->err));
     PH_TRY(choose_name(&james, &script, ph_buf_view(&text), moving->err));
 
@@ -98,7 +98,7 @@ static int copy(const struct moving *moving, struct ph_script_catalog own, struc
     const bool is_rival = rival != NULL && !ph_bytes_eq(rival->name, script.name);
     const bool runs = was_active && (!is_rival || rival->stored_us < script.stored_us);
     if (find(&james, script.name) == NULL) {
-        james_layout->put(&james, &script, ph_buf_view(&text), 0);
+        james_layout->put(&james, &script, (struct ph_script_text){.content = ph_buf_view(&text)}, 0);
     } else {
         char id[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&script.id, id);
@@ -111,12 +111,12 @@ static int copy(const struct moving *moving, struct ph_script_catalog own, struc
     PH_TRY(ph_db_apply(moving->upgrade->admin->db, &james.plan, moving->err));
     ph_upgrade_say(report, "%s: the Sieve script \"%s\" is now \"%s\" in James's table%s%s", user, name,
                    ph_arena_strdup(&arena, script.name),
-                   text.len == content.len ? "" : ", converted from ISO 8859-1",
+                   text.len == stored.content.len ? "" : ", converted from ISO 8859-1",
                    was_active && !runs ? "; James's newer script is active instead" : "");
     return PH_OK;
 }
 
-static int move_all(const struct moving *moving, struct ph_bytes user)
+static int move_all(const struct moving *moving, struct ph_id user)
 {
     PH_LOCAL_ARENA(arena);
     PH_LOCAL(catalog_fini) struct ph_script_catalog own = {moving->upgrade->admin->mailboxes, user, &arena};
@@ -132,14 +132,14 @@ static int move_all(const struct moving *moving, struct ph_bytes user)
     return ph_db_apply(moving->upgrade->admin->db, &own.plan, moving->err);
 }
 
-static int move(struct ph_bytes user, void *ctx)
+static int move(struct ph_id user, void *ctx)
 {
     const struct moving *moving = ctx;
     const int result = move_all(moving, user);
     if (result == PH_ECORRUPT) {
         ph_upgrade_say(moving->upgrade->report,
-                       "%.*s: the Sieve scripts are damaged, and stay in the table annotation", (int)user.len,
-                       (const char *)user.ptr);
+                       "%.*s: the Sieve scripts are damaged, and stay in the table annotation",
+                       (int)user.text.len, (const char *)user.text.ptr);
     }
     return result == PH_ECORRUPT ? PH_OK : result;
 }

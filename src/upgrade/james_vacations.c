@@ -12,7 +12,7 @@
 
 struct moving {
     const struct ph_upgrade *upgrade;
-    struct ph_bytes user;
+    struct ph_id user;
     bool is_newer; /* than James's row */
     struct ph_error *err;
 };
@@ -39,7 +39,7 @@ static int move_reply(const struct ph_record_entry *entry, void *ctx)
     return ph_db_apply(admin->db, &plan, moving->err);
 }
 
-static int move(struct ph_bytes user, void *ctx)
+static int move(struct ph_id user, void *ctx)
 {
     struct moving *moving = ctx;
     struct ph_db *db = moving->upgrade->admin->db;
@@ -67,7 +67,7 @@ static int move(struct ph_bytes user, void *ctx)
     ph_records_remove(&plan, PH_RECORD_VACATION, user);
     const int listed = ph_record_unlist(db, &plan, PH_RECORD_VACATION_INDEX, user, err);
     PH_TRY(listed < 0 ? listed : ph_db_apply(db, &plan, err));
-    ph_upgrade_say(moving->upgrade->report, "%s: %s", ph_arena_strdup(&arena, user),
+    ph_upgrade_say(moving->upgrade->report, "%s: %s", ph_arena_strdup(&arena, user.text),
                    moving->is_newer ? "moved the vacation reply to James's table"
                                     : "kept James's newer vacation reply");
     return PH_OK;

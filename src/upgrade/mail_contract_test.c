@@ -20,7 +20,7 @@
 #include "mime/summary.h"
 #include "store/mailbox/annotation.h"
 #include "store/message/state.h"
-#include "upgrade/upgrade.h"
+#include "upgrade/ids/ids.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"
@@ -166,8 +166,7 @@ static void test_only_the_existing_folder_stays_ordinary(void **state)
 static bool is_in_catalog(struct fixture *f, const struct ph_mailbox_row *row)
 {
     struct ph_catalog_owner owner;
-    assert_int_equal(ph_catalog_find_owner(f->mail.mailboxes, row, 0, &f->mail.arena, &owner, &f->err),
-                     PH_OK);
+    assert_int_equal(ph_catalog_find_owner(f->mail.mailboxes, row, &owner, &f->err), PH_OK);
     return owner.is_listed;
 }
 
@@ -175,7 +174,7 @@ static void test_mailboxes_enter_the_catalog(void **state)
 {
     struct fixture *f = *state;
     const struct ph_mailbox_caps *caps = ph_mailboxes_caps(f->mail.mailboxes);
-    const struct ph_mailbox_row row = {ph_uuid_gen_next(&f->mail.store.ids), PH_BYTES(ALICE),
+    const struct ph_mailbox_row row = {ph_uuid_gen_next(&f->mail.store.ids), ph_id_stored(PH_BYTES(ALICE)),
                                        PH_BYTES("Work"), 7};
     ph_store_mailbox_add(&f->plan, &row, 0);
     apply(f);
@@ -192,7 +191,7 @@ static void test_mailboxes_enter_the_catalog(void **state)
 
 static void put_private(struct fixture *f, const char *reader, const struct ph_mailbox *mailbox)
 {
-    const struct ph_uuid id = ph_record_reader_id(ph_bytes_str(reader));
+    const struct ph_uuid id = ph_record_reader_id(ph_id_stored(ph_bytes_str(reader)));
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&id, text);
     const char *key = ph_arena_printf(&f->mail.arena, "/of/%s/private/comment", text);
@@ -230,9 +229,76 @@ static void test_a_removal_finds_private_metadata(void **state)
     put_private(f, BOB, &home);
     put_private(f, CAROL, &work);
     (void)run(f, ph_upgrade_private_metadata, 0);
-    assert_int_equal(ph_metadata_forget_reader(f->mail.mailboxes, PH_BYTES(BOB), &f->err), PH_OK);
+    assert_int_equal(ph_metadata_forget_reader(f->mail.mailboxes, ph_id_stored(PH_BYTES(BOB)), &f->err),
+                     PH_OK);
     assert_string_equal(values_of(f, &work), CAROL);
     assert_string_equal(values_of(f, &home), "");
+}
+
+/* ---- Ids ---- */
+
+#define SECOND_ALICE ALICE "#5"
+
+static void check_owner(struct fixture *f, const struct ph_mailbox *mailbox, const char *user)
+{
+    struct ph_mailbox_row path = {.user = ph_id_stored(ph_bytes_str(user)), .name = mailbox->name};
+    struct ph_mailbox_row own = {.id = mailbox->id};
+    assert_int_equal(ph_store_mailbox_get(f->mail.store.db, &path, &f->err), PH_OK);
+    assert_true(ph_uuid_eq(&path.id, &mailbox->id));
+    assert_int_equal(path.uid_validity, mailbox->uid_validity);
+    assert_int_equal(ph_store_mailbox_get_by_id(f->mail.store.db, &f->mail.arena, &own, &f->err), PH_OK);
+    assert_true(ph_id_eq(own.user, path.user));
+}
+
+/* The first Alice was renamed to Bob, and her address has a second holder. Each pass runs twice. */
+static int convert_ids(const struct ph_upgrade *upgrade, struct ph_error *err)
+{
+    static const char *const rows[][2] = {{"1/" ALICE, "5\n" SECOND_ALICE "\n" ALICE},
+                                          {"1/" BOB, "4\n" ALICE "\n" BOB},
+                                          {"o/" ALICE, BOB},
+                                          {"3/" SECOND_ALICE, ALICE "\n"},
+                                          {"0/" ALICE, SECOND_ALICE},
+                                          {"0/" BOB, ALICE}};
+    const struct ph_upgrade_move moves[] = {{{PH_BYTES(BOB)}, {PH_BYTES(ALICE "#")}},
+                                            {{PH_BYTES(ALICE)}, {PH_BYTES(SECOND_ALICE)}},
+                                            {{PH_BYTES(ALICE "#")}, {PH_BYTES(ALICE)}}};
+    struct ph_account_states *states = ph_account_states_new(upgrade->admin->db, upgrade->admin->clock);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        ph_account_states_add_row(states, ph_bytes_str(rows[i][0]), ph_bytes_str(rows[i][1]));
+    }
+    const struct ph_upgrade_ids passes[] = {{upgrade, states, true, moves, 2},
+                                            {upgrade, states, false, moves + 2, 1}};
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < 4; i++) {
+        result = ph_upgrade_ids_of_mailboxes(&passes[i / 2], err);
+    }
+    ph_account_states_free(&states);
+    return result;
+}
+
+static void test_mailboxes_pass_to_ids(void **state)
+{
+    struct fixture *f = *state;
+    if (ph_mailboxes_caps(f->mail.mailboxes)->has_james_names) {
+        return; /* ids are the addresses there */
+    }
+    const struct ph_mailbox of_bob = create(f, BOB, "Work", 0);
+    const struct ph_mailbox in_vault = create(f, BOB "#deleted", "Work", 0);
+    const struct ph_mailbox of_alice = create(f, ALICE, "Work", 0);
+    const struct ph_mailbox of_carol = create(f, CAROL, "Work", 0);
+    put_private(f, BOB, &of_carol);
+    put_private(f, ALICE, &of_carol);
+    (void)run(f, convert_ids, 0);
+    check_owner(f, &of_bob, ALICE);
+    check_owner(f, &in_vault, ALICE "#deleted");
+    check_owner(f, &of_alice, SECOND_ALICE);
+    check_owner(f, &of_carol, CAROL);
+    struct ph_mailbox_row old = {.user = ph_id_stored(PH_BYTES(BOB)), .name = of_bob.name};
+    assert_int_equal(ph_store_mailbox_get(f->mail.store.db, &old, &f->err), PH_ENOTFOUND);
+    (void)run(f, ph_upgrade_private_metadata, 0);
+    assert_int_equal(
+        ph_metadata_forget_reader(f->mail.mailboxes, ph_id_stored(PH_BYTES(SECOND_ALICE)), &f->err), PH_OK);
+    assert_string_equal(values_of(f, &of_carol), BOB);
 }
 
 /* ---- Previews ---- */
@@ -314,6 +380,7 @@ int main(void)
         TEST(folders_keep_the_uses_that_they_had),
         TEST(only_the_existing_folder_stays_ordinary),
         TEST(mailboxes_enter_the_catalog),
+        TEST(mailboxes_pass_to_ids),
         TEST(a_removal_finds_private_metadata),
         TEST(previews_that_may_differ_are_replaced_once),
         TEST(a_store_with_marked_ids_is_not_walked),

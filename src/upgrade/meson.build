@@ -15,6 +15,20 @@ sources += files('sqlite.c', 'sqlite_summaries.c')
 sources += files('indexes.c')
 sources += with_cassandra ? files('cassandra.c') : []
 
+# Ids.
+sources += files(
+  'ids/accounts.c',
+  'ids/destinations.c',
+  'ids/links.c',
+  'ids/logs.c',
+  'ids/mailboxes.c',
+  'ids/mappings.c',
+  'ids/passes.c',
+  'ids/rights.c',
+  'ids/scripts.c',
+  'ids/table.c',
+)
+
 # Accounts and the queue.
 sources += files('accounts.c', 'queue.c', 'values.c', 'values_sqlite.c')
 sources += with_cassandra ? files('values_cassandra.c') : files('values_absent.c')

@@ -35,7 +35,7 @@ static void batch_fini(struct batch *batch)
     ph_array_fini(&batch->entries);
 }
 
-static int list_mailboxes(struct ph_bytes user, void *ctx)
+static int list_mailboxes(struct ph_id user, void *ctx)
 {
     const struct batch *batch = ctx;
     const struct ph_uuid reader = ph_record_reader_id(user);

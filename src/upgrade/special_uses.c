@@ -6,6 +6,7 @@
 #include "admin/core/operations.h"
 #include "base/local.h"
 #include "mailbox/hidden.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/uses.h"
 #include "upgrade/upgrade.h"
 #include "upgrade/walk.h"
@@ -48,8 +49,8 @@ static int mark(const struct ph_mailbox *mailbox, void *ctx)
     PH_TRY(ph_db_apply(admin->db, &plan, marking->err));
     if (++marking->count <= NAMED_MAX) {
         ph_upgrade_say(marking->upgrade->report, "%s: \"%s\" stays an ordinary folder, without \\%s",
-                       ph_arena_strdup(&arena, mailbox->user), ph_arena_strdup(&arena, mailbox->name),
-                       ph_use_name(ph_use_of_name(mailbox->name)));
+                       ph_arena_strdup(&arena, ph_owner_address(admin->mailboxes, mailbox->user)),
+                       ph_arena_strdup(&arena, mailbox->name), ph_use_name(ph_use_of_name(mailbox->name)));
     }
     return PH_OK;
 }

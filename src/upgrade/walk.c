@@ -17,9 +17,10 @@ int ph_upgrade_each_mailbox(struct ph_db *db, int (*each)(const struct ph_mailbo
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_mailbox mailbox = {0};
         struct ph_bytes name_space = {0};
-        if (ph_row_uuid(rows, COLUMN_ID, &mailbox.id) && ph_row_bytes(rows, COLUMN_USER, &mailbox.user) &&
+        if (ph_row_uuid(rows, COLUMN_ID, &mailbox.id) &&
+            ph_row_bytes(rows, COLUMN_USER, &mailbox.user.text) &&
             ph_row_bytes(rows, COLUMN_NAME, &mailbox.name) &&
-            ph_row_bytes(rows, COLUMN_NAMESPACE, &name_space) && mailbox.user.len > 0 &&
+            ph_row_bytes(rows, COLUMN_NAMESPACE, &name_space) && ph_id_is_set(mailbox.user) &&
             ph_bytes_eq(name_space, PH_BYTES("#private"))) {
             PH_TRY(each(&mailbox, ctx));
         }
@@ -28,7 +29,7 @@ int ph_upgrade_each_mailbox(struct ph_db *db, int (*each)(const struct ph_mailbo
 }
 
 struct owners {
-    int (*each)(struct ph_bytes user, void *ctx);
+    int (*each)(struct ph_id user, void *ctx);
     void *ctx;
     struct ph_buf *last;
 };
@@ -36,15 +37,15 @@ struct owners {
 static int take_owner(const struct ph_mailbox *mailbox, void *ctx)
 {
     const struct owners *owners = ctx;
-    if (ph_bytes_eq(mailbox->user, ph_buf_view(owners->last))) {
+    if (ph_bytes_eq(mailbox->user.text, ph_buf_view(owners->last))) {
         return PH_OK;
     }
     ph_buf_clear(owners->last);
-    ph_buf_bytes(owners->last, mailbox->user);
+    ph_buf_bytes(owners->last, mailbox->user.text);
     return owners->each(mailbox->user, owners->ctx);
 }
 
-int ph_upgrade_each_owner(struct ph_db *db, int (*each)(struct ph_bytes user, void *ctx), void *ctx,
+int ph_upgrade_each_owner(struct ph_db *db, int (*each)(struct ph_id user, void *ctx), void *ctx,
                           struct ph_error *err)
 {
     PH_LOCAL_BUF(last, SIZE_MAX);
@@ -53,19 +54,19 @@ int ph_upgrade_each_owner(struct ph_db *db, int (*each)(struct ph_bytes user, vo
 
 struct users {
     struct ph_db *db;
-    int (*each)(struct ph_bytes user, void *ctx);
+    int (*each)(struct ph_id user, void *ctx);
     void *ctx;
     struct ph_error *err;
 };
 
-static int take_without_row(struct ph_bytes owner, void *ctx)
+static int take_without_row(struct ph_id owner, void *ctx)
 {
     const struct users *users = ctx;
     const int result = ph_hidden_is(owner) ? PH_OK : ph_store_user_check(users->db, owner, users->err);
     return result == PH_ENOTFOUND ? users->each(owner, users->ctx) : result;
 }
 
-int ph_upgrade_each_user(struct ph_db *db, int (*each)(struct ph_bytes user, void *ctx), void *ctx,
+int ph_upgrade_each_user(struct ph_db *db, int (*each)(struct ph_id user, void *ctx), void *ctx,
                          struct ph_error *err)
 {
     PH_TRY(ph_store_user_each(db, PH_BYTES(""), PH_BYTES(""), each, ctx, err));

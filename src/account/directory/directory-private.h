@@ -77,10 +77,11 @@ int ph_directory_find_members(const struct ph_directory_lookup *lookup, struct p
 enum ph_account_kind { PH_NO_ACCOUNT, PH_LOCAL_ACCOUNT, PH_DIRECTORY_ACCOUNT };
 struct ph_stored_account {
     enum ph_account_kind kind;
-    struct ph_bytes id; /* of a directory account */
+    struct ph_bytes id; /* of the entry of a directory account */
+    struct ph_id user;  /* also set for PH_NO_ACCOUNT */
 };
-/* Reads the account USER from the name cache or the store. */
-int ph_directory_stored(const struct ph_directory_lookup *lookup, struct ph_bytes user,
+/* Reads the account at ADDRESS from the name cache or the store. */
+int ph_directory_stored(const struct ph_directory_lookup *lookup, struct ph_bytes address,
                         struct ph_stored_account *out_account) PH_MUST_USE;
 /* Creates or renames the account of USER, and copies the attributes. PH_ENOTFOUND: the entry cannot have an account. */
 int ph_directory_sync(const struct ph_directory_lookup *lookup,
@@ -88,7 +89,7 @@ int ph_directory_sync(const struct ph_directory_lookup *lookup,
 /* Reports whether any account belongs to an entry of DIRECTORY, a struct ph_directory. True if the store fails. */
 bool ph_directory_has_accounts(void *directory);
 /* Adds the removal of USER's link to PLAN. Does nothing without a directory. */
-int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                              struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -94,7 +94,7 @@ static int sync_if_owner(const struct ph_directory_lookup *lookup, const struct 
     return ph_directory_sync(lookup, user);
 }
 
-/* No entry has the address NAME. If an account has it, its entry may have a new one, which the account and its mappings then get. */
+/* No entry has the address NAME. If an account has it, its entry may have a new one, which the account then gets. */
 static int follow_account(const struct ph_directory_lookup *lookup, struct ph_bytes name)
 {
     struct ph_stored_account account = {0};
@@ -194,10 +194,11 @@ static int check_user(const struct ph_directory_lookup *lookup, struct ph_bytes 
 
 int ph_user_check_current(struct ph_accounts *accounts, struct ph_bytes address, struct ph_error *err)
 {
-    if (accounts->directory == NULL) {
-        return ph_user_check(accounts, address, err);
-    }
     PH_LOCAL_ARENA(arena);
+    if (accounts->directory == NULL) {
+        struct ph_id user;
+        return ph_user_find(accounts, address, &arena, &user, err);
+    }
     return check_user(&(struct ph_directory_lookup){accounts->directory, &arena, err}, address);
 }
 
@@ -278,20 +279,20 @@ struct ph_jobs *ph_directory_logins(const struct ph_accounts *accounts)
 }
 
 int ph_user_for_login(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
-                      struct ph_bytes *out_user, struct ph_error *err)
+                      struct ph_id *out_user, struct ph_error *err)
 {
     const struct ph_directory_lookup lookup = {accounts->directory, arena, err};
     struct ph_directory_user user = {0};
     const int result = accounts->directory == NULL ? PH_OK : ph_directory_login(&lookup, name, &user);
-    *out_user = user.id.len > 0 ? user.address : name;
+    *out_user = ph_id_copy(arena, ph_user_id(accounts, user.id.len > 0 ? user.address : name));
     if (user.has_unknown_state) {
         return ph_fail(err, PH_EUNAVAILABLE,
                        "cannot tell whether the user is disabled: let ldap.bind_dn read userAccountControl");
     }
-    return result != PH_OK || user.id.len > 0 ? result : ph_accounts_check_user(accounts, name, err);
+    return result != PH_OK || user.id.len > 0 ? result : ph_accounts_check_user(accounts, *out_user, err);
 }
 
-int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_bytes user, bool *out_is_in_directory,
+int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_id user, bool *out_is_in_directory,
                             struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
@@ -301,13 +302,13 @@ int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_bytes user, 
     return result;
 }
 
-bool ph_directory_refuses(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena)
+bool ph_directory_refuses(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena)
 {
     struct ph_error err = {0};
     bool is_in_directory = false;
-    return accounts->directory != NULL && user.len > 0 &&
+    return accounts->directory != NULL && ph_id_is_set(user) &&
            ph_user_is_in_directory(accounts, user, &is_in_directory, &err) == PH_OK && is_in_directory &&
-           ph_user_for_login(accounts, user, arena, &user, &err) == PH_ENOTFOUND;
+           ph_user_for_login(accounts, ph_user_name(accounts, user), arena, &user, &err) == PH_ENOTFOUND;
 }
 
 /* ---- Set-up and administration ---- */

@@ -15,19 +15,19 @@
 #include "directory/ldap_client.h"
 
 /* Finds the account that logs in as NAME, which is canonical. Call it for a login without the user's password, such as
- * one with a token. *OUT_USER is NAME or the arena's. Returns PH_ENOTFOUND if there is no such user, or if the directory
+ * one with a token. *OUT_USER is the arena's. Returns PH_ENOTFOUND if there is no such user, or if the directory
  * entry was disabled or deleted. Does not check whether the account is suspended. */
 int ph_user_for_login(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
-                      struct ph_bytes *out_user, struct ph_error *err) PH_MUST_USE;
+                      struct ph_id *out_user, struct ph_error *err) PH_MUST_USE;
 
-/* Reports whether the directory has the password of the canonical USER. Does not contact the directory. */
-int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_bytes user, bool *out_is_in_directory,
+/* Reports whether the directory has the password of USER. Does not contact the directory. */
+int ph_user_is_in_directory(struct ph_accounts *accounts, struct ph_id user, bool *out_is_in_directory,
                             struct ph_error *err) PH_MUST_USE;
 
-/* Reports whether the canonical USER has a directory entry that is disabled or gone. A directory that does not answer refuses no user. */
-bool ph_directory_refuses(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena);
+/* Reports whether USER has a directory entry that is disabled or gone. A directory that does not answer refuses no user. */
+bool ph_directory_refuses(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena);
 
-/* Checks that the canonical ADDRESS is the address of a user now. Unlike ph_user_check, it returns PH_ENOTFOUND for an
+/* Checks that the canonical ADDRESS is the address of a user now. Unlike ph_user_find, it returns PH_ENOTFOUND for an
  * account whose directory entry is gone. */
 int ph_user_check_current(struct ph_accounts *accounts, struct ph_bytes address,
                           struct ph_error *err) PH_MUST_USE;
@@ -50,11 +50,11 @@ bool ph_directory_next_target(struct ph_bytes *rows, struct ph_bytes *out_target
 /* Changes to an account that higher layers make. They must not look up users in the directory. */
 struct ph_directory_hooks {
     void *ctx;
-    int (*prepare_name)(void *ctx, struct ph_bytes user,
+    int (*prepare_name)(void *ctx, struct ph_bytes address,
                         struct ph_error *err); /* before an account is created */
     int (*rename)(void *ctx, struct ph_bytes from, struct ph_bytes to, struct ph_error *err);
     /* BYTES is NULL if the entry has no quota, and 0 for no limit. */
-    int (*set_quota)(void *ctx, struct ph_bytes user, const uint64_t *bytes, struct ph_error *err);
+    int (*set_quota)(void *ctx, struct ph_id user, const uint64_t *bytes, struct ph_error *err);
 };
 
 /* Attaches a directory to ACCOUNTS, before they are used. Does not connect. */
@@ -86,12 +86,8 @@ struct ph_directory_report {
 int ph_directory_describe(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
                           struct ph_directory_report *out_report, struct ph_error *err) PH_MUST_USE;
 
-/* Records that the account of a directory entry, if USER is one, has that name now. Does not contact the directory. */
-int ph_directory_note_name(struct ph_accounts *accounts, struct ph_bytes user,
-                           struct ph_error *err) PH_MUST_USE;
-
 /* Gives the existing account USER to the entry with that address, and removes its local password. */
-int ph_directory_link(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+int ph_directory_link(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
 /* ---- Logins with a password ---- */
 

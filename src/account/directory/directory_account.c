@@ -17,39 +17,55 @@
 
 enum { RETIRED_PREFIX_MAX = 40 };
 
-static int read_account(const struct ph_directory_lookup *lookup, struct ph_bytes user,
+static int read_account(const struct ph_directory_lookup *lookup, struct ph_id user,
                         struct ph_stored_account *out_account)
 {
     struct ph_accounts *accounts = lookup->directory->accounts;
     struct ph_user_row row = {0};
     const uint64_t mark = ph_name_cache_mark(accounts->names);
     const int result = ph_store_user_get(accounts->db, user, lookup->arena, &row, lookup->err);
-    *out_account = (struct ph_stored_account){result == PH_OK ? PH_LOCAL_ACCOUNT : PH_NO_ACCOUNT, {0}};
+    *out_account = (struct ph_stored_account){result == PH_OK ? PH_LOCAL_ACCOUNT : PH_NO_ACCOUNT, {0}, user};
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return result;
     }
     if (ph_bytes_eq(row.alg, PH_DIRECTORY_ALG)) {
-        *out_account = (struct ph_stored_account){PH_DIRECTORY_ACCOUNT, row.password};
+        *out_account = (struct ph_stored_account){PH_DIRECTORY_ACCOUNT, row.password, user};
     }
     /* The cached value is "=" and the id, if any. Other lookups cache an existing user without a value. */
     const char *value =
         ph_arena_printf(lookup->arena, "=%s", ph_arena_strdup(lookup->arena, out_account->id));
-    ph_name_cache_put(accounts->names, mark, PH_NAME_USER, user, result == PH_OK, ph_bytes_str(value));
+    ph_name_cache_put(accounts->names, mark, PH_NAME_USER, user.text, result == PH_OK, ph_bytes_str(value));
     return PH_OK;
 }
 
-int ph_directory_stored(const struct ph_directory_lookup *lookup, struct ph_bytes user,
+static int read_account_at(const struct ph_directory_lookup *lookup, struct ph_bytes address,
+                           struct ph_stored_account *out_account)
+{
+    return read_account(lookup, ph_user_id(lookup->directory->accounts, address), out_account);
+}
+
+/* Returns 1 if LINKED is a current account of the entry ID. */
+static int check_link(const struct ph_directory_lookup *lookup, struct ph_bytes id, struct ph_id linked)
+{
+    struct ph_stored_account account = {0};
+    PH_TRY(ph_user_is_current(lookup->directory->accounts, linked) ? read_account(lookup, linked, &account)
+                                                                   : PH_OK);
+    return ph_bytes_eq(account.id, id) ? 1 : PH_OK;
+}
+
+int ph_directory_stored(const struct ph_directory_lookup *lookup, struct ph_bytes address,
                         struct ph_stored_account *out_account)
 {
+    const struct ph_id user = ph_user_id(lookup->directory->accounts, address);
     bool is_there = false;
     struct ph_bytes value = {0};
-    if (!ph_name_cache_get(lookup->directory->accounts->names, PH_NAME_USER, user, lookup->arena, &is_there,
-                           &value) ||
+    if (!ph_name_cache_get(lookup->directory->accounts->names, PH_NAME_USER, user.text, lookup->arena,
+                           &is_there, &value) ||
         (is_there && value.len == 0)) {
         return read_account(lookup, user, out_account);
     }
     const enum ph_account_kind kind = value.len > 1 ? PH_DIRECTORY_ACCOUNT : PH_LOCAL_ACCOUNT;
-    *out_account = (struct ph_stored_account){is_there ? kind : PH_NO_ACCOUNT, ph_bytes_from(value, 1)};
+    *out_account = (struct ph_stored_account){is_there ? kind : PH_NO_ACCOUNT, ph_bytes_from(value, 1), user};
     return PH_OK;
 }
 
@@ -95,41 +111,38 @@ static int rename_account(const struct ph_directory_lookup *lookup, const char *
     return PH_OK;
 }
 
-/* Gives USER an account at their address, which is free. LINKED is where their account was last seen. */
+/* Gives USER an account at their address, which is free. LINKED is the account that they had. */
 static int provide_account(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
-                           struct ph_bytes linked)
+                           struct ph_id linked)
 {
-    for (unsigned i = 0; linked.len > 0 && i < 2; i++) {
-        const struct ph_bytes name = i == 0 ? linked : retired_name(linked, user->id, lookup->arena);
-        struct ph_stored_account account;
-        PH_TRY(read_account(lookup, name, &account));
-        if (ph_bytes_eq(account.id, user->id)) {
-            PH_TRY(ph_directory_check_id(lookup, user, true));
-            return rename_account(lookup, "renamed", name, user->address, user->id);
-        }
-    }
-    const struct ph_user_row row = {.name = user->address, .password = user->id, .alg = PH_DIRECTORY_ALG};
+    struct ph_accounts *accounts = lookup->directory->accounts;
     const struct ph_directory_hooks *hooks = &lookup->directory->hooks;
-    PH_TRY(ph_directory_check_id(lookup, user, false));
+    const int has_account = check_link(lookup, user->id, linked);
+    PH_TRY(has_account < 0 ? has_account : ph_directory_check_id(lookup, user, has_account == 1));
+    if (has_account == 1) {
+        return rename_account(lookup, "renamed", ph_user_name(accounts, linked), user->address, user->id);
+    }
     PH_TRY(hooks->prepare_name(hooks->ctx, user->address, lookup->err));
-    PH_TRY(ph_user_add_row(lookup->directory->accounts, &row, lookup->err));
+    const struct ph_user_row row = {
+        .id = ph_user_id(accounts, user->address), .password = user->id, .alg = PH_DIRECTORY_ALG};
+    PH_TRY(ph_user_add_row(accounts, &row, lookup->err));
     log_change(lookup, "created", user->address, PH_BYTES(""), user->id);
     return PH_OK;
 }
 
-static int put_link(const struct ph_directory_lookup *lookup, struct ph_bytes id, struct ph_bytes name)
+static int put_link(const struct ph_directory_lookup *lookup, struct ph_bytes id, struct ph_id user)
 {
     struct ph_plan plan;
     ph_plan_init(&plan, lookup->arena);
-    ph_store_directory_link_put(&plan, id, name);
+    ph_store_directory_link_put(&plan, id, user);
     return ph_db_apply(lookup->directory->accounts->db, &plan, lookup->err);
 }
 
 /* Reads the account at USER's address and USER's link. */
 static int read_state(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
-                      struct ph_stored_account *out_account, struct ph_bytes *out_linked)
+                      struct ph_stored_account *out_account, struct ph_id *out_linked)
 {
-    PH_TRY(read_account(lookup, user->address, out_account));
+    PH_TRY(read_account_at(lookup, user->address, out_account));
     return ph_store_directory_link_get(lookup->directory->accounts->db, user->id, lookup->arena, out_linked,
                                        lookup->err);
 }
@@ -137,26 +150,27 @@ static int read_state(const struct ph_directory_lookup *lookup, const struct ph_
 static int move_accounts(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user)
 {
     struct ph_stored_account account;
-    struct ph_bytes linked = {0};
+    struct ph_id linked = {0};
     PH_TRY(read_state(lookup, user, &account, &linked));
     if (account.kind == PH_LOCAL_ACCOUNT) {
         return PH_ECONFLICT;
     }
     const bool is_own = ph_bytes_eq(account.id, user->id);
-    int result = ph_account_check_not_moving(ph_accounts_states(lookup->directory->accounts), user->address,
-                                             lookup->err);
-    if (result == PH_OK && account.kind == PH_DIRECTORY_ACCOUNT && !is_own) {
+    int result = PH_OK;
+    if (account.kind == PH_DIRECTORY_ACCOUNT && !is_own) {
         result = rename_account(lookup, "retired", user->address,
                                 retired_name(user->address, account.id, lookup->arena), account.id);
     }
     if (result == PH_OK && !is_own) {
         result = provide_account(lookup, user, linked);
     }
-    if (result == PH_ECONFLICT && read_account(lookup, user->address, &account) == PH_OK &&
+    if (result == PH_ECONFLICT && read_account_at(lookup, user->address, &account) == PH_OK &&
         ph_bytes_eq(account.id, user->id)) {
         result = PH_OK; /* another server created it */
     }
-    return result == PH_OK ? put_link(lookup, user->id, user->address) : result;
+    return result == PH_OK
+               ? put_link(lookup, user->id, ph_user_id(lookup->directory->accounts, user->address))
+               : result;
 }
 
 /* ---- Attributes ---- */
@@ -185,10 +199,11 @@ static int copy_display_name(const struct ph_directory_lookup *lookup, const str
         *is_valid = false;
         return PH_OK;
     }
-    PH_TRY(ph_user_display_name(accounts, user->address, lookup->arena, &stored, lookup->err));
+    const struct ph_id account = ph_user_id(accounts, user->address);
+    PH_TRY(ph_user_display_name(accounts, account, lookup->arena, &stored, lookup->err));
     return ph_bytes_eq(stored, user->display_name)
                ? PH_OK
-               : ph_user_set_display_name(accounts, user->address, user->display_name, lookup->err);
+               : ph_user_set_display_name(accounts, account, user->display_name, lookup->err);
 }
 
 static int copy_quota(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
@@ -205,7 +220,7 @@ static int copy_quota(const struct ph_directory_lookup *lookup, const struct ph_
         *is_valid = false;
         return PH_OK;
     }
-    return directory->hooks.set_quota(directory->hooks.ctx, user->address,
+    return directory->hooks.set_quota(directory->hooks.ctx, ph_user_id(directory->accounts, user->address),
                                       user->quota.len > 0 ? &bytes : NULL, lookup->err);
 }
 
@@ -234,7 +249,7 @@ static int check_address(const struct ph_directory_lookup *lookup, const struct 
 int ph_directory_sync(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user)
 {
     struct ph_stored_account account;
-    struct ph_bytes linked = {0};
+    struct ph_id linked = {0};
     int result = read_state(lookup, user, &account, &linked);
     if (result == PH_OK) {
         result = check_address(lookup, user, &account);
@@ -242,7 +257,7 @@ int ph_directory_sync(const struct ph_directory_lookup *lookup, const struct ph_
     if (result == PH_ENOTFOUND) {
         return result;
     }
-    if (result == PH_OK && (!ph_bytes_eq(account.id, user->id) || !ph_bytes_eq(linked, user->address))) {
+    if (result == PH_OK && (!ph_bytes_eq(account.id, user->id) || !ph_id_eq(linked, account.user))) {
         ph_pool_blocking_begin();
         pthread_mutex_lock(&lookup->directory->account_lock);
         result = move_accounts(lookup, user);
@@ -264,15 +279,10 @@ int ph_directory_sync(const struct ph_directory_lookup *lookup, const struct ph_
 }
 
 /* A link can outlive its account: `ldap link` leaves that of the previous entry. */
-static int stop_at_account(struct ph_bytes id, struct ph_bytes linked, void *ctx)
+static int stop_at_account(struct ph_bytes id, struct ph_id linked, void *ctx)
 {
-    const struct ph_directory_lookup *lookup = ctx;
-    struct ph_stored_account account = {0};
-    PH_TRY(read_account(lookup, linked, &account));
-    if (!ph_bytes_eq(account.id, id)) {
-        PH_TRY(read_account(lookup, retired_name(linked, id, lookup->arena), &account));
-    }
-    return ph_bytes_eq(account.id, id) ? PH_ECONFLICT : PH_OK;
+    const int result = check_link(ctx, id, linked);
+    return result == 1 ? PH_ECONFLICT : result;
 }
 
 bool ph_directory_has_accounts(void *directory)
@@ -284,7 +294,7 @@ bool ph_directory_has_accounts(void *directory)
                                         &err) != PH_OK;
 }
 
-int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                              struct ph_plan *plan, struct ph_error *err)
 {
     const struct ph_directory_lookup lookup = {accounts->directory, arena, err};
@@ -296,18 +306,10 @@ int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user,
     return result;
 }
 
-int ph_directory_note_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
-{
-    PH_LOCAL_ARENA(arena);
-    const struct ph_directory_lookup lookup = {accounts->directory, &arena, err};
-    struct ph_stored_account account = {0};
-    const int result = accounts->directory == NULL ? PH_OK : read_account(&lookup, user, &account);
-    return account.kind == PH_DIRECTORY_ACCOUNT ? put_link(&lookup, account.id, user) : result;
-}
-
-static int link_account(const struct ph_directory_lookup *lookup, struct ph_bytes address)
+static int link_account(const struct ph_directory_lookup *lookup, struct ph_id account)
 {
     struct ph_accounts *accounts = lookup->directory->accounts;
+    const struct ph_bytes address = ph_user_name(accounts, account);
     struct ph_directory_user user;
     struct ph_bytes targets;
     int result = ph_directory_find_address(lookup, address, &user, &targets);
@@ -319,16 +321,16 @@ static int link_account(const struct ph_directory_lookup *lookup, struct ph_byte
                        ph_arena_strdup(lookup->arena, address));
     }
     if (result == PH_OK) {
-        const struct ph_user_row row = {.name = address, .password = user.id, .alg = PH_DIRECTORY_ALG};
+        const struct ph_user_row row = {.id = account, .password = user.id, .alg = PH_DIRECTORY_ALG};
         result = ph_store_user_set_password(accounts->db, &row, lookup->arena, lookup->err);
-        ph_name_cache_drop(accounts->names, PH_NAME_USER, address);
+        ph_name_cache_drop(accounts->names, PH_NAME_USER, account.text);
         ph_name_cache_clear(lookup->directory->found);
         ph_name_cache_clear(lookup->directory->missing);
     }
     return result == PH_OK ? ph_directory_sync(lookup, &user) : result;
 }
 
-int ph_directory_link(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+int ph_directory_link(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     return link_account(&(struct ph_directory_lookup){accounts->directory, &arena, err}, user);

@@ -225,7 +225,7 @@ int ph_directory_address_of(const struct ph_directory_lookup *lookup, const stru
                             struct ph_bytes *out_address)
 {
     const bool has_mail = ph_directory_first_value(entry, lookup->directory->options.mail_attribute).len > 0;
-    struct ph_bytes linked = {0};
+    struct ph_id linked = {0};
     unsigned served = 0;
     int result = PH_OK;
     *out_address = (struct ph_bytes){0};
@@ -241,7 +241,9 @@ int ph_directory_address_of(const struct ph_directory_lookup *lookup, const stru
             result = ph_store_directory_link_get(lookup->directory->accounts->db, id_of(lookup, entry),
                                                  lookup->arena, &linked, lookup->err);
         }
-        if (out_address->len == 0 || (result == PH_OK && (served == 1 || ph_bytes_eq(address, linked)))) {
+        if (out_address->len == 0 ||
+            (result == PH_OK &&
+             (served == 1 || ph_id_eq(ph_user_id(lookup->directory->accounts, address), linked)))) {
             *out_address = address;
         }
     }
@@ -383,13 +385,13 @@ int ph_directory_add_user(const struct ph_directory_lookup *lookup, const struct
                           struct ph_buf *rows)
 {
     bool is_replaced = false;
-    struct ph_bytes linked = {0};
+    struct ph_id linked = {0};
     /* An enabled entry without an account, such as a contact or an administrator's second entry, stands for its address. */
     if (!user->is_disabled && user->address.len > 0 && user->id.len > 0) {
         PH_TRY(ph_store_directory_link_get(lookup->directory->accounts->db, user->id, lookup->arena, &linked,
                                            lookup->err));
     }
-    if ((user->is_disabled || linked.len > 0) && user->address.len > 0) {
+    if ((user->is_disabled || ph_id_is_set(linked)) && user->address.len > 0) {
         const int result = ph_directory_check_domain(lookup, user->address);
         PH_TRY(result == PH_OK          ? has_successor(lookup, user, &is_replaced)
                : result == PH_ENOTFOUND ? PH_OK

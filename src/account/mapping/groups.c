@@ -19,7 +19,8 @@ struct search {
     struct ph_arena arena;
     struct ph_map seen;
     PH_ARRAY(struct ph_bytes) addresses;
-    struct ph_bytes wanted;
+    struct ph_id user;
+    struct ph_bytes wanted; /* the user's address */
     unsigned mappings;
     bool follows_domain;
     bool is_found;
@@ -42,10 +43,10 @@ static void add_address(struct search *search, struct ph_bytes address)
     }
 }
 
-bool ph_domain_group_includes(struct ph_accounts *accounts, struct ph_bytes user)
+bool ph_domain_group_includes(struct ph_accounts *accounts, struct ph_id user)
 {
-    return !ph_account_state_get(accounts->states, PH_ACCOUNT_CLOSED, user, NULL, NULL) &&
-           !ph_account_state_get(accounts->states, PH_ACCOUNT_SHARED, user, NULL, NULL);
+    return !ph_account_state_get(accounts->states, PH_ACCOUNT_CLOSED, user.text, NULL, NULL) &&
+           !ph_account_state_get(accounts->states, PH_ACCOUNT_SHARED, user.text, NULL, NULL);
 }
 
 static int add_target(const struct ph_mapping *mapping, void *ctx)
@@ -56,7 +57,7 @@ static int add_target(const struct ph_mapping *mapping, void *ctx)
         search->mappings++;
         search->follows_domain = true;
         search->is_found |= ph_bytes_eq(ph_domain_of(search->wanted), ph_bytes_from(mapping->target, 1)) &&
-                            ph_domain_group_includes(search->accounts, search->wanted);
+                            ph_domain_group_includes(search->accounts, search->user);
     } else if (mapping->type != PH_MAPPING_FORWARD) {
         search->mappings++;
         if (ph_address_canonical(mapping->target, &search->arena, &target, NULL) == PH_OK) {
@@ -81,13 +82,17 @@ static int add_targets(struct search *search, struct ph_bytes address, struct ph
     return result == PH_EUNAVAILABLE && err != NULL && ph_directory_is_ambiguity(err) ? PH_OK : result;
 }
 
-int ph_group_has_member(struct ph_accounts *accounts, struct ph_bytes group, struct ph_bytes user,
+int ph_group_has_member(struct ph_accounts *accounts, struct ph_id group, struct ph_id user,
                         struct ph_error *err)
 {
-    struct search search = {.accounts = accounts, .seen.arena = &search.arena};
+    if (!ph_user_is_current(accounts, group) || !ph_user_is_current(accounts, user)) {
+        return PH_ENOTFOUND;
+    }
+    struct search search = {.accounts = accounts, .user = user, .seen.arena = &search.arena};
     int result = PH_OK;
     ph_arena_init(&search.arena, 0);
-    add_address(&search, group); /* before `wanted` is set: a user is no group of one */
+    add_address(&search,
+                ph_user_name(accounts, group)); /* before `wanted` is set: a user is no group of one */
     search.wanted = ph_user_address(accounts, user, &search.arena);
     for (size_t i = 0, prefetched = 1; result == PH_OK && !search.is_found && i < search.addresses.count;
          i++) {
@@ -103,11 +108,11 @@ int ph_group_has_member(struct ph_accounts *accounts, struct ph_bytes group, str
     return result != PH_OK || search.is_found ? result : PH_ENOTFOUND;
 }
 
-int ph_group_check(struct ph_accounts *accounts, struct ph_bytes group, struct ph_error *err)
+int ph_group_check(struct ph_accounts *accounts, struct ph_bytes address, struct ph_error *err)
 {
     struct search search = {.accounts = accounts, .seen.arena = &search.arena};
     ph_arena_init(&search.arena, 0);
-    const int result = add_targets(&search, group, err);
+    const int result = add_targets(&search, address, err);
     const bool has_targets = search.addresses.count > 0 || search.follows_domain;
     ph_array_fini(&search.addresses);
     ph_arena_fini(&search.arena);

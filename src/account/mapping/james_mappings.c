@@ -205,7 +205,7 @@ static bool can_be_stored(struct ph_bytes address)
 
 static int check_user(const struct walk *walk, struct ph_bytes address)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     return can_be_stored(address) ? ph_user_of_address(walk->accounts, address, &user, walk->err)
                                   : PH_ENOTFOUND;
 }

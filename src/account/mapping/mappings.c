@@ -7,17 +7,21 @@
  * An address is a user, or an alias or group, never both: a mapping that nobody asks for would be a trap. A forward
  * belongs to a user.
  *
- * The mappings of one source are cached as one text, a NUL behind each.
+ * A source is stored as its id, and a target as a reference (account/ids.h). Readers skip a row if either is not current.
+ * The mappings of one source are cached as stored: one text, a NUL behind each.
  */
-#include "account/accounts-private.h"
+#include "account/mapping/mappings-private.h"
 
 #include <assert.h>
 
 #include "account/account_state.h"
 #include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/domain_settings.h"
 #include "account/listing.h"
 #include "account/mapping/alias_target.h"
 #include "account/mapping/groups.h"
+#include "account/mapping/holders.h"
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/planned.h"
 #include "account/user_name.h"
@@ -25,8 +29,6 @@
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "db/statement_ids.h"
-#include "store/account/account_index.h"
-#include "store/account/mapping.h"
 
 static const struct {
     enum ph_mapping_type type;
@@ -65,56 +67,129 @@ bool ph_mapping_follows_domain(const struct ph_mapping *mapping)
            ph_bytes_eq(mapping->target, domain_part(mapping->source));
 }
 
-/* False for a type that is not ours. *OUT_MAPPING has its source already. */
-static bool parse_mapping(struct ph_bytes text, struct ph_arena *arena, struct ph_mapping *out_mapping)
+struct ph_id ph_mapping_row_source(const struct ph_mapping_row *row, struct ph_arena *arena)
 {
-    if (ph_bytes_eq(text, PH_BYTES(PH_MAPPING_STORED_USERS))) {
-        out_mapping->type = PH_MAPPING_GROUP;
-        out_mapping->target = domain_part(out_mapping->source);
-        return true;
-    }
-    if (ph_bytes_eq(text, ph_bytes_str(DISCARD))) {
-        out_mapping->type = PH_MAPPING_ALIAS;
-        out_mapping->target = PH_BYTES(PH_MAPPING_DISCARD);
-        return true;
-    }
-    if (ph_bytes_starts(text, ph_bytes_str(DOMAIN_PREFIX))) {
-        struct ph_bytes domain = ph_bytes_from(text, sizeof DOMAIN_PREFIX - 1);
-        out_mapping->type = PH_MAPPING_ALIAS;
-        out_mapping->target =
-            ph_bytes_str(ph_arena_printf(arena, "@%.*s", (int)domain.len, (const char *)domain.ptr));
-        return true;
-    }
-    for (size_t i = 0; i < TYPE_COUNT; i++) {
-        struct ph_bytes prefix = ph_bytes_str(types[i].prefix);
-        if (ph_bytes_starts(text, prefix)) {
-            out_mapping->type = types[i].type;
-            out_mapping->target = ph_bytes_from(text, prefix.len);
+    const bool is_wildcard = ph_bytes_eq(row->user, PH_BYTES("*"));
+    return ph_id_stored(ph_address_join(is_wildcard ? PH_BYTES("") : row->user, row->domain, arena));
+}
+
+static struct ph_mapping_row row_of(struct ph_id source, struct ph_bytes text)
+{
+    struct ph_mapping_row row = {.mapping = text};
+    (void)ph_address_split(source.text, &row.user, &row.domain);
+    row.user = row.user.len == 0 ? PH_BYTES("*") : row.user;
+    return row;
+}
+
+bool ph_mapping_set_source(struct ph_accounts *accounts, struct ph_id source, struct ph_mapping *mapping)
+{
+    mapping->source_id = source;
+    mapping->source = ph_user_name(accounts, source);
+    return ph_user_is_current(accounts, source);
+}
+
+static bool has_capital(struct ph_bytes text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] >= 'A' && text.ptr[i] <= 'Z') {
             return true;
         }
     }
     return false;
 }
 
-static struct ph_bytes format_mapping(const struct ph_mapping *mapping, struct ph_arena *arena)
+/* After a rename, ADDRESS may be too long, or no subaddress of BASE, or another's address. */
+static bool is_subaddress_of(struct ph_accounts *accounts, struct ph_bytes address, struct ph_bytes base,
+                             struct ph_arena *arena)
 {
-    if (discards(mapping)) {
-        return ph_bytes_str(DISCARD);
+    struct ph_bytes rows = {0};
+    return ph_address_canonical(address, arena, &address, NULL) == PH_OK &&
+           ph_bytes_eq(ph_address_base(address, accounts->options.subaddress_separator, arena), base) &&
+           ph_accounts_check_user(accounts, ph_user_id(accounts, address), NULL) == PH_ENOTFOUND &&
+           ph_accounts_read_mappings(accounts, address, arena, &rows, NULL) == PH_OK && rows.len == 0;
+}
+
+/* James stores a target as it was typed, and a copy of its keyspace keeps that. */
+static void follow_reference(struct ph_accounts *accounts, struct ph_bytes stored, struct ph_arena *arena,
+                             struct ph_mapping *mapping)
+{
+    struct ph_bytes reference = stored;
+    if (has_capital(stored) && ph_address_canonical(stored, arena, &reference, NULL) != PH_OK) {
+        reference = stored;
     }
-    if (ph_mapping_follows_domain(mapping)) {
-        return PH_BYTES(PH_MAPPING_STORED_USERS);
+    if (accounts->is_shared_with_james) {
+        mapping->target = stored;
+        mapping->target_id = ph_id_stored(reference);
+        return;
     }
-    if (is_domain(mapping->target)) {
-        return ph_bytes_str(ph_arena_printf(arena, "%s%.*s", DOMAIN_PREFIX, (int)mapping->target.len - 1,
-                                            (const char *)mapping->target.ptr + 1));
+    mapping->target = ph_reference_follow(accounts->states, reference, arena);
+    mapping->target_id = ph_reference_id(reference, arena);
+    if (mapping->target.len > 0 && mapping->target_id.text.len < reference.len &&
+        ph_id_is_renamed(accounts->states, mapping->target_id)) {
+        const struct ph_bytes base = ph_user_name(accounts, mapping->target_id);
+        mapping->target = is_subaddress_of(accounts, mapping->target, base, arena) ? mapping->target : base;
+    }
+}
+
+bool ph_mapping_parse(struct ph_accounts *accounts, struct ph_bytes text, struct ph_arena *arena,
+                      struct ph_mapping *mapping)
+{
+    mapping->target_id = PH_NO_ID;
+    if (ph_bytes_eq(text, PH_BYTES(PH_MAPPING_STORED_USERS))) {
+        mapping->type = PH_MAPPING_GROUP;
+        mapping->target = domain_part(mapping->source);
+        return true;
+    }
+    if (ph_bytes_eq(text, ph_bytes_str(DISCARD))) {
+        mapping->type = PH_MAPPING_ALIAS;
+        mapping->target = PH_BYTES(PH_MAPPING_DISCARD);
+        return true;
+    }
+    if (ph_bytes_starts(text, ph_bytes_str(DOMAIN_PREFIX))) {
+        mapping->type = PH_MAPPING_ALIAS;
+        mapping->target = ph_address_join(PH_BYTES(""), ph_bytes_from(text, sizeof DOMAIN_PREFIX - 1), arena);
+        return true;
     }
     for (size_t i = 0; i < TYPE_COUNT; i++) {
-        if (types[i].type == mapping->type) {
-            return ph_bytes_str(ph_arena_printf(arena, "%s%.*s", types[i].prefix, (int)mapping->target.len,
-                                                (const char *)mapping->target.ptr));
+        struct ph_bytes prefix = ph_bytes_str(types[i].prefix);
+        if (ph_bytes_starts(text, prefix)) {
+            mapping->type = types[i].type;
+            follow_reference(accounts, ph_bytes_from(text, prefix.len), arena, mapping);
+            return true;
         }
     }
-    return (struct ph_bytes){0};
+    return false;
+}
+
+struct ph_bytes ph_mapping_text(enum ph_mapping_type type, struct ph_bytes reference, struct ph_arena *arena)
+{
+    return ph_bytes_str(
+        ph_arena_printf(arena, "%s%s", types[type].prefix, ph_arena_strdup(arena, reference)));
+}
+
+/* Finds the text to store for the canonical MAPPING, and fills in the id of its target. */
+static int format_mapping(struct ph_accounts *accounts, struct ph_mapping *mapping, struct ph_arena *arena,
+                          struct ph_bytes *out_text, struct ph_error *err)
+{
+    struct ph_bytes reference = mapping->target_id.text;
+    if (discards(mapping) || ph_mapping_follows_domain(mapping)) {
+        *out_text = ph_bytes_str(discards(mapping) ? DISCARD : PH_MAPPING_STORED_USERS);
+        return PH_OK;
+    }
+    if (is_domain(mapping->target)) {
+        *out_text = ph_bytes_str(ph_arena_printf(arena, "%s%.*s", DOMAIN_PREFIX, (int)mapping->target.len - 1,
+                                                 (const char *)mapping->target.ptr + 1));
+        return PH_OK;
+    }
+    if (!ph_id_is_set(mapping->target_id)) {
+        PH_TRY(ph_reference_find(accounts, mapping->target, arena, &reference, err));
+        mapping->target_id = ph_reference_id(reference, arena);
+    } else if (ph_user_is_current(accounts, mapping->target_id)) {
+        reference =
+            ph_reference_of(accounts, mapping->target, ph_user_name(accounts, mapping->target_id), arena);
+    }
+    *out_text = ph_mapping_text(mapping->type, reference, arena);
+    return PH_OK;
 }
 
 /* ---- Reading ---- */
@@ -135,30 +210,22 @@ int ph_accounts_read_mappings(struct ph_accounts *accounts, struct ph_bytes sour
 {
     bool is_there = false;
     *out_text = (struct ph_bytes){0};
-    if (ph_account_check_not_moving(accounts->states, source, NULL) !=
-        PH_OK) { /* only some forwards may have moved */
-        return ph_fail(err, PH_EUNAVAILABLE,
-                       "user %.*s is being renamed; if that was interrupted, repeat `posthouse user rename`",
-                       (int)source.len, (const char *)source.ptr);
-    }
+    const struct ph_id id = ph_user_id(accounts, source);
     if (ph_accounts_is_reserved(source) ||
-        ph_name_cache_get(accounts->names, PH_NAME_MAPPINGS, source, arena, &is_there, out_text)) {
+        ph_name_cache_get(accounts->names, PH_NAME_MAPPINGS, id.text, arena, &is_there, out_text)) {
         return PH_OK;
     }
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    (void)ph_address_split(source, &local, &domain);
+    const struct ph_mapping_row row = row_of(id, PH_BYTES(""));
     uint64_t mark = ph_name_cache_mark(accounts->names);
     struct ph_buf text = PH_BUF(MAPPINGS_BYTES_MAX);
-    int result = ph_store_mapping_get(accounts->db, local.len == 0 ? PH_BYTES("*") : local, domain, collect,
-                                      &text, err);
+    int result = ph_store_mapping_get(accounts->db, row.user, row.domain, collect, &text, err);
     if (result == PH_OK && text.has_overflowed) {
         result = ph_fail(err, PH_ELIMIT, "the mappings of %.*s exceed %d bytes", (int)source.len,
                          (const char *)source.ptr, MAPPINGS_BYTES_MAX);
     }
     if (result == PH_OK) {
         *out_text = ph_arena_bytes(arena, ph_buf_view(&text));
-        ph_name_cache_put(accounts->names, mark, PH_NAME_MAPPINGS, source, out_text->len > 0, *out_text);
+        ph_name_cache_put(accounts->names, mark, PH_NAME_MAPPINGS, id.text, out_text->len > 0, *out_text);
     }
     ph_buf_fini(&text);
     return result;
@@ -170,47 +237,47 @@ struct prefetch {
     unsigned count;
     struct ph_db_read reads[2 * PH_ACCOUNTS_PREFETCH_MAX];
     struct ph_value params[2 * PH_ACCOUNTS_PREFETCH_MAX][2];
-    struct ph_bytes addresses[2 * PH_ACCOUNTS_PREFETCH_MAX];
+    struct ph_id ids[2 * PH_ACCOUNTS_PREFETCH_MAX];
 };
 
 static int cache_prefetched(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct prefetch *prefetch = ctx;
-    const struct ph_bytes address = prefetch->addresses[index];
+    const struct ph_id id = prefetch->ids[index];
     if (prefetch->reads[index].stmt == PH_STMT_USER_CHECK) {
         const int found = ph_rows_next(rows, err);
         if (found < 0) {
             return found;
         }
-        ph_name_cache_put(prefetch->names, prefetch->mark, PH_NAME_USER, address, found == 1,
+        ph_name_cache_put(prefetch->names, prefetch->mark, PH_NAME_USER, id.text, found == 1,
                           (struct ph_bytes){0});
         return PH_OK;
     }
     struct ph_buf text = PH_BUF(PH_NAME_VALUE_MAX);
     int result = ph_store_mapping_take(rows, collect, &text, err);
     if (result == PH_OK && !text.has_overflowed) {
-        ph_name_cache_put(prefetch->names, prefetch->mark, PH_NAME_MAPPINGS, address, text.len > 0,
+        ph_name_cache_put(prefetch->names, prefetch->mark, PH_NAME_MAPPINGS, id.text, text.len > 0,
                           ph_buf_view(&text));
     }
     ph_buf_fini(&text);
     return result;
 }
 
-/* Adds the read of one kind for ADDRESS, unless its result is cached. */
-static void add_prefetch(struct prefetch *prefetch, enum ph_name_kind kind, struct ph_bytes address,
+/* Adds the read of one kind for ID, unless its result is cached. */
+static void add_prefetch(struct prefetch *prefetch, enum ph_name_kind kind, struct ph_id id,
                          struct ph_arena *arena)
 {
     bool is_there;
     struct ph_bytes cached;
     struct ph_bytes local;
     struct ph_bytes domain;
-    if (!ph_address_split(address, &local, &domain) || local.len == 0 || ph_accounts_is_reserved(address) ||
-        ph_name_cache_get(prefetch->names, kind, address, arena, &is_there, &cached)) {
+    if (!ph_address_split(id.text, &local, &domain) || local.len == 0 || ph_accounts_is_reserved(id.text) ||
+        ph_name_cache_get(prefetch->names, kind, id.text, arena, &is_there, &cached)) {
         return;
     }
     const unsigned at = prefetch->count++;
-    prefetch->addresses[at] = address;
-    prefetch->reads[at] = kind == PH_NAME_USER ? ph_store_user_check_read(address, prefetch->params[at])
+    prefetch->ids[at] = id;
+    prefetch->reads[at] = kind == PH_NAME_USER ? ph_store_user_check_read(id, prefetch->params[at])
                                                : ph_store_mapping_read(local, domain, prefetch->params[at]);
 }
 
@@ -227,8 +294,9 @@ void ph_accounts_prefetch(struct ph_accounts *accounts, const struct ph_bytes *a
     prefetch->names = accounts->names;
     prefetch->mark = ph_name_cache_mark(accounts->names);
     for (unsigned i = 0; i < count; i++) {
-        add_prefetch(prefetch, PH_NAME_USER, addresses[i], &arena);
-        add_prefetch(prefetch, PH_NAME_MAPPINGS, addresses[i], &arena);
+        const struct ph_id id = ph_user_id(accounts, addresses[i]);
+        add_prefetch(prefetch, PH_NAME_USER, id, &arena);
+        add_prefetch(prefetch, PH_NAME_MAPPINGS, id, &arena);
     }
     if (prefetch->count > 0) {
         (void)!ph_db_query_each(accounts->db, prefetch->reads, prefetch->count, NULL, cache_prefetched,
@@ -237,12 +305,13 @@ void ph_accounts_prefetch(struct ph_accounts *accounts, const struct ph_bytes *a
     ph_arena_fini(&arena);
 }
 
-static bool next_mapping(struct ph_bytes *rest, struct ph_arena *arena, struct ph_mapping *out_mapping)
+static bool next_mapping(struct ph_accounts *accounts, struct ph_bytes *rest, struct ph_arena *arena,
+                         struct ph_mapping *out_mapping)
 {
     while (rest->len > 0) {
         struct ph_bytes one = ph_bytes_first(*rest, ph_bytes_find(*rest, 0));
         *rest = ph_bytes_from(*rest, one.len + 1);
-        if (parse_mapping(one, arena, out_mapping)) {
+        if (ph_mapping_parse(accounts, one, arena, out_mapping) && out_mapping->target.len > 0) {
             return true;
         }
     }
@@ -258,8 +327,8 @@ int ph_accounts_has_alias(struct ph_accounts *accounts, struct ph_bytes source, 
     ph_arena_init(&arena, 0);
     *out_has_alias = false;
     int result = ph_accounts_read_mappings(accounts, source, &arena, &rest, err);
-    while (result == PH_OK && next_mapping(&rest, &arena, &mapping)) {
-        *out_has_alias = *out_has_alias || mapping.type != PH_MAPPING_FORWARD;
+    while (result == PH_OK && !*out_has_alias && next_mapping(accounts, &rest, &arena, &mapping)) {
+        *out_has_alias = mapping.type != PH_MAPPING_FORWARD;
     }
     ph_arena_fini(&arena);
     return result;
@@ -288,40 +357,102 @@ static int list_one(struct ph_accounts *accounts, struct ph_bytes source, struct
     struct ph_mapping mapping;
     int result = canonical_source(source, arena, &mapping.source, err);
     if (result == PH_OK) {
+        mapping.source_id = ph_user_id(accounts, mapping.source);
         result = ph_accounts_read_mappings(accounts, mapping.source, arena, &rest, err);
     }
-    while (result == PH_OK && next_mapping(&rest, arena, &mapping)) {
+    while (result == PH_OK && next_mapping(accounts, &rest, arena, &mapping)) {
         result = each(&mapping, ctx);
     }
     return result;
 }
 
 struct listing {
+    struct ph_accounts *accounts;
     int (*each)(const struct ph_mapping *mapping, void *ctx);
     void *ctx;
+    const struct ph_mapping_search *search; /* NULL: all rows */
+    struct ph_id renamed; /* in a search by domain, the renamed id whose rows are being read */
 };
+
+/* The index has the rows of a renamed id under its first domain, so each is read by itself. */
+static bool is_in_domain(const struct listing *listing, struct ph_bytes address, struct ph_id id,
+                         struct ph_bytes domain)
+{
+    return ph_id_is_set(listing->renamed) ? ph_id_eq(id, listing->renamed)
+                                          : ph_bytes_eq(ph_domain_of(address), domain) &&
+                                                !ph_id_is_renamed(listing->accounts->states, id);
+}
+
+static bool is_wanted(const struct listing *listing, const struct ph_mapping *mapping, struct ph_arena *arena)
+{
+    const struct ph_mapping_search *search = listing->search;
+    if (search->from_domain.len > 0) {
+        return is_in_domain(listing, mapping->source, mapping->source_id, search->from_domain);
+    }
+    if (is_domain(search->to)) {
+        const struct ph_id id = mapping->target_id;
+        return is_in_domain(listing, ph_id_is_set(id) ? ph_user_name(listing->accounts, id) : mapping->target,
+                            id, ph_bytes_from(search->to, 1));
+    }
+    return listing->accounts->is_shared_with_james || ph_bytes_eq(mapping->target, search->to) ||
+           ph_bytes_eq(ph_address_base(mapping->target, search->subaddress_separator, arena), search->to);
+}
+
+static bool has_prefix(const struct ph_mapping_search *search, struct ph_bytes source)
+{
+    return search->from_prefix.len == 0 || ph_bytes_starts(source, search->from_prefix);
+}
 
 static int list_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
 {
     const struct listing *listing = ctx;
     struct ph_mapping mapping;
-    const bool is_wildcard = ph_bytes_eq(row->user, PH_BYTES("*"));
-    mapping.source = ph_bytes_str(ph_arena_printf(arena, "%.*s@%.*s", is_wildcard ? 0 : (int)row->user.len,
-                                                  (const char *)row->user.ptr, (int)row->domain.len,
-                                                  (const char *)row->domain.ptr));
-    return parse_mapping(row->mapping, arena, &mapping) ? listing->each(&mapping, listing->ctx) : PH_OK;
+    if (!ph_mapping_set_source(listing->accounts, ph_mapping_row_source(row, arena), &mapping) ||
+        !ph_mapping_parse(listing->accounts, row->mapping, arena, &mapping) || mapping.target.len == 0) {
+        return PH_OK;
+    }
+    return listing->search == NULL ||
+                   (has_prefix(listing->search, mapping.source) && is_wanted(listing, &mapping, arena))
+               ? listing->each(&mapping, listing->ctx)
+               : PH_OK;
 }
 
 int ph_mapping_search(struct ph_accounts *accounts, const struct ph_mapping_search *search,
                       int (*each)(const struct ph_mapping *mapping, void *ctx), void *ctx,
                       struct ph_error *err)
 {
-    return ph_store_mapping_search(accounts->db, search, list_row, &(struct listing){each, ctx}, err);
+    PH_LOCAL_ARENA(arena);
+    struct listing listing = {accounts, each, ctx, search};
+    struct ph_mapping_search stored = *search;
+    const bool is_by_source = search->from_domain.len > 0;
+    if (!is_by_source && !is_domain(search->to)) {
+        stored.to = ph_user_id(accounts, search->to).text;
+        return ph_store_mapping_search(accounts->db, &stored, list_row, &listing, err);
+    }
+    PH_TRY(ph_store_mapping_search(accounts->db, search, list_row, &listing, err));
+    size_t count = 0;
+    const struct ph_renamed *renamed = ph_ids_renamed(
+        accounts->states, is_by_source ? search->from_domain : ph_bytes_from(search->to, 1), &arena, &count);
+    stored.subaddress_separator = accounts->options.subaddress_separator;
+    for (size_t i = 0; i < count; i++) {
+        listing.renamed = renamed[i].id;
+        stored.to = renamed[i].id.text;
+        if (!is_by_source) {
+            PH_TRY(ph_store_mapping_search(accounts->db, &stored, list_row, &listing, err));
+        } else if (has_prefix(search, renamed[i].address)) {
+            PH_TRY(ph_store_mapping_each(accounts->db, renamed[i].id.text, list_row, &listing, err));
+        }
+    }
+    return PH_OK;
 }
 
 void ph_mapping_uncache(struct ph_accounts *accounts, struct ph_bytes source)
 {
+    const struct ph_id id = ph_user_id(accounts, source);
     ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, source);
+    if (!ph_bytes_eq(id.text, source)) {
+        ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, id.text);
+    }
 }
 
 int ph_mapping_list(struct ph_accounts *accounts, struct ph_bytes source_or_empty,
@@ -343,13 +474,13 @@ int ph_mapping_list_after(struct ph_accounts *accounts, struct ph_bytes after,
 {
     struct ph_mapping_row row = {0};
     if (after.len > 0) {
-        if (!ph_address_split(after, &row.user, &row.domain)) {
+        if (!ph_address_split(ph_user_id(accounts, after).text, &row.user, &row.domain)) {
             return ph_fail(err, PH_EINVALID, "after: expected an address from the previous page");
         }
         row.user = row.user.len == 0 ? PH_BYTES("*") : row.user;
         row.mapping = PH_BYTES("\xf4\x8f\xbf\xbf"); /* U+10FFFF sorts after every mapping of this source */
     }
-    return ph_store_mapping_scan(accounts->db, row, list_row, &(struct listing){each, ctx}, err);
+    return ph_store_mapping_scan(accounts->db, row, list_row, &(struct listing){accounts, each, ctx}, err);
 }
 
 /* ---- Changing ---- */
@@ -361,7 +492,7 @@ static int has_forward(struct ph_accounts *accounts, struct ph_bytes source, str
     struct ph_mapping mapping = {.source = source};
     *out_has_forward = false;
     int result = ph_accounts_read_mappings(accounts, source, arena, &rest, err);
-    while (result == PH_OK && next_mapping(&rest, arena, &mapping)) {
+    while (result == PH_OK && next_mapping(accounts, &rest, arena, &mapping)) {
         *out_has_forward = *out_has_forward || mapping.type == PH_MAPPING_FORWARD;
     }
     return result;
@@ -389,7 +520,9 @@ static int check_source(struct ph_accounts *accounts, const struct ph_mapping *m
     if (result != PH_OK || local.len == 0) {
         return result;
     }
-    result = is_planned(planned, source) ? PH_OK : ph_accounts_check_user(accounts, source, err);
+    result = is_planned(planned, source)
+                 ? PH_OK
+                 : ph_accounts_check_user(accounts, ph_user_id(accounts, source), err);
     if (mapping->type == PH_MAPPING_FORWARD) {
         return result;
     }
@@ -468,16 +601,22 @@ int ph_mapping_check_count(struct ph_bytes source, size_t count, struct ph_error
                          (int)source.len, (const char *)source.ptr, PH_MAPPING_TARGETS_MAX);
 }
 
+/* What is stored for the source of a new mapping. */
+struct census {
+    bool has_duplicate;
+    bool is_hollow; /* it has rows, but none that leads anywhere */
+};
+
 /* Refuses a new target of a source that is full. Concurrent additions may pass the limit, which delivery tolerates.
  * Counting reads every target. To keep a series of additions linear, a count also covers the next ones to the same source: an eighth of
  * its size, as far as they fit. The allowance has the source's hash in its upper half, and that number in its lower half. */
 static int check_capacity(struct ph_accounts *accounts, const struct ph_mapping *mapping,
-                          struct ph_arena *arena, struct ph_error *err)
+                          struct ph_arena *arena, struct census *census, struct ph_error *err)
 {
     const uint64_t tag = (uint64_t)ph_hash_bytes(mapping->source) << 32;
     uint_fast64_t allowance = atomic_load(&accounts->mapping_allowance);
     if (allowance > tag && allowance - tag < PH_MAPPING_TARGETS_MAX &&
-        ph_account_check_not_moving(accounts->states, mapping->source, NULL) == PH_OK &&
+
         atomic_compare_exchange_strong(&accounts->mapping_allowance, &allowance, allowance - 1)) {
         return PH_OK;
     }
@@ -485,9 +624,12 @@ static int check_capacity(struct ph_accounts *accounts, const struct ph_mapping 
     struct ph_mapping stored = {.source = mapping->source};
     unsigned count = 0;
     PH_TRY(ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err));
-    while (next_mapping(&rest, arena, &stored)) {
+    census->is_hollow = rest.len > 0;
+    while (next_mapping(accounts, &rest, arena, &stored)) {
+        census->is_hollow = false;
         if (stored.type == mapping->type && ph_bytes_eq(stored.target, mapping->target)) {
-            return PH_OK; /* the store reports the duplicate */
+            census->has_duplicate = true;
+            return PH_OK;
         }
         count++;
     }
@@ -500,7 +642,7 @@ static int check_capacity(struct ph_accounts *accounts, const struct ph_mapping 
 static int canonical_mapping(const struct ph_mapping *mapping, struct ph_arena *arena, struct ph_mapping *out,
                              struct ph_error *err)
 {
-    out->type = mapping->type;
+    *out = (struct ph_mapping){.type = mapping->type};
     int result = canonical_source(mapping->source, arena, &out->source, err);
     out->target = mapping->target;
     if (result != PH_OK || discards(mapping)) {
@@ -512,21 +654,56 @@ static int canonical_mapping(const struct ph_mapping *mapping, struct ph_arena *
     return reason == NULL ? result : ph_fail(err, result, "%s", reason);
 }
 
-static int apply(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_arena *arena,
-                 void (*change)(struct ph_plan *plan, const struct ph_mapping_row *row), struct ph_error *err)
+/* An id that is set takes the place of its address. Its target keeps a subaddress. In a keyspace shared with James, a user without a
+ * domain has the mappings of their address. */
+static struct ph_mapping with_addresses(struct ph_accounts *accounts, const struct ph_mapping *given,
+                                        struct ph_arena *arena)
 {
-    struct ph_plan plan;
-    struct ph_mapping_row row = {.mapping = format_mapping(mapping, arena)};
-    (void)ph_address_split(mapping->source, &row.user, &row.domain);
-    if (row.user.len == 0) {
-        row.user = PH_BYTES("*");
+    struct ph_mapping mapping = *given;
+    const bool is_shared = accounts->is_shared_with_james;
+    if (ph_id_is_set(given->source_id) && (!is_shared || given->source.len == 0)) {
+        mapping.source = ph_user_address(accounts, given->source_id, arena);
     }
-    ph_plan_init(&plan, arena);
-    change(&plan, &row);
-    ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_MAPPINGS_CHANGED, mapping->source);
-    int result = ph_db_apply(accounts->db, &plan, err);
-    ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, mapping->source);
+    if (ph_id_is_set(given->target_id) && (!is_shared || given->target.len == 0)) {
+        const struct ph_bytes address = ph_user_address(accounts, given->target_id, arena);
+        const struct ph_bytes base =
+            ph_address_base(given->target, accounts->options.subaddress_separator, arena);
+        mapping.target = ph_bytes_eq(base, address) ? given->target : address;
+    }
+    mapping.source_id = is_shared ? PH_NO_ID : mapping.source_id;
+    mapping.target_id = is_shared ? PH_NO_ID : mapping.target_id;
+    return mapping;
+}
+
+/* Gives CANONICAL the ids of GIVEN, and its source one in any case. */
+static void take_ids(struct ph_accounts *accounts, const struct ph_mapping *given,
+                     struct ph_mapping *canonical)
+{
+    canonical->source_id =
+        ph_id_is_set(given->source_id) ? given->source_id : ph_user_id(accounts, canonical->source);
+    canonical->target_id = given->target_id;
+}
+
+/* PH_ECONFLICT or PH_ENOTFOUND: that is done already. */
+static int apply(struct ph_accounts *accounts, struct ph_id source, struct ph_bytes text, bool is_present,
+                 struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_plan plan;
+    const struct ph_mapping_row row = row_of(source, text);
+    ph_plan_init(&plan, &arena);
+    (is_present ? ph_store_mapping_add : ph_store_mapping_remove)(&plan, &row);
+    ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_MAPPINGS_CHANGED, source.text);
+    const int result = ph_db_apply(accounts->db, &plan, err);
+    ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, source.text);
     return result;
+}
+
+int ph_mapping_set_row(struct ph_accounts *accounts, struct ph_id source, struct ph_bytes text,
+                       bool is_present, struct ph_error *err)
+{
+    const int result = apply(accounts, source, text, is_present, err);
+    return result == (is_present ? PH_ECONFLICT : PH_ENOTFOUND) ? PH_OK : result;
 }
 
 static bool is_catch_all(const struct ph_mapping *mapping)
@@ -536,9 +713,9 @@ static bool is_catch_all(const struct ph_mapping *mapping)
 
 /* Makes sure that a new mapping has the same effect in James. */
 static int prepare_for_james(struct ph_accounts *accounts, const struct ph_mapping *mapping,
-                             struct ph_arena *arena, struct ph_error *err)
+                             struct ph_bytes text, struct ph_arena *arena, struct ph_error *err)
 {
-    const int result = ph_james_check_loop(accounts, mapping, format_mapping(mapping, arena), arena, err);
+    const int result = ph_james_check_loop(accounts, mapping, text, arena, err);
     return result == PH_OK && is_catch_all(mapping)
                ? ph_james_exempt_users(accounts, ph_bytes_from(mapping->source, 1), true, err)
                : result;
@@ -551,7 +728,7 @@ static int end_exemptions(struct ph_accounts *accounts, struct ph_bytes source, 
     struct ph_bytes rest;
     struct ph_mapping mapping = {.source = source};
     const int result = ph_accounts_read_mappings(accounts, source, arena, &rest, err);
-    while (result == PH_OK && next_mapping(&rest, arena, &mapping)) {
+    while (result == PH_OK && next_mapping(accounts, &rest, arena, &mapping)) {
         if (is_catch_all(&mapping)) {
             return PH_OK;
         }
@@ -568,7 +745,7 @@ int ph_mapping_respell(struct ph_accounts *accounts, const struct ph_mapping *ma
 }
 
 static int check_new(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_arena *arena,
-                     struct ph_mapping *out_canonical, struct ph_error *err)
+                     struct ph_mapping *out_canonical, struct census *census, struct ph_error *err)
 {
     int result = ph_mapping_respell(accounts, mapping, arena, out_canonical, err);
     if (result == PH_OK) {
@@ -578,19 +755,17 @@ static int check_new(struct ph_accounts *accounts, const struct ph_mapping *mapp
         result = check_target(accounts, out_canonical, NULL, arena, err);
     }
     if (result == PH_OK) {
-        result = check_capacity(accounts, out_canonical, arena, err);
+        result = check_capacity(accounts, out_canonical, arena, census, err);
     }
     return result;
 }
 
 int ph_mapping_check(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
+    const struct ph_mapping given = with_addresses(accounts, mapping, &arena);
     struct ph_mapping canonical;
-    ph_arena_init(&arena, 0);
-    const int result = check_new(accounts, mapping, &arena, &canonical, err);
-    ph_arena_fini(&arena);
-    return result;
+    return check_new(accounts, &given, &arena, &canonical, &(struct census){0}, err);
 }
 
 int ph_mapping_canonical(const struct ph_mapping *mapping, struct ph_arena *arena,
@@ -607,76 +782,218 @@ int ph_mapping_check_planned(struct ph_accounts *accounts, const struct ph_mappi
     return result == PH_OK ? check_target(accounts, canonical, planned, arena, err) : result;
 }
 
-int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
+/* Settles which entry of the directory has ADDRESS, because a mapping follows the account. */
+static void settle(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena)
 {
-    struct ph_arena arena;
-    struct ph_mapping canonical;
-    ph_arena_init(&arena, 0);
-    if (accounts->directory != NULL) { /* settles who has these addresses: a mapping follows its account */
-        (void)!ph_user_check(accounts, mapping->target, NULL);
-        (void)!(mapping->type == PH_MAPPING_FORWARD &&
-                ph_user_check(accounts, mapping->source, NULL) == PH_OK);
+    const struct ph_bytes base = ph_address_base(address, accounts->options.subaddress_separator, arena);
+    struct ph_id user;
+    if (accounts->directory != NULL && ph_user_find(accounts, address, arena, &user, NULL) == PH_ENOTFOUND &&
+        !ph_bytes_eq(base, address)) {
+        (void)!ph_user_find(accounts, base, arena, &user, NULL);
     }
-    int result = check_new(accounts, mapping, &arena, &canonical, err);
-    if (result == PH_OK && accounts->is_shared_with_james) {
-        result = prepare_for_james(accounts, &canonical, &arena, err);
-    }
-    if (result == PH_OK) {
-        result = apply(accounts, &canonical, &arena, ph_store_mapping_add, err);
-        if (result == PH_ECONFLICT) {
-            ph_fail(err, result, "the mapping already exists");
-        }
-    }
-    ph_arena_fini(&arena);
-    return result;
 }
 
-/* James stores a target as it was typed. Finds the spelling under which the canonical MAPPING is stored. */
-static int find_spelling(struct ph_accounts *accounts, struct ph_mapping *mapping, struct ph_arena *arena,
-                         struct ph_error *err)
+/* An alias or a group can lose its last target unnoticed, if that ends in another datacenter or with its user. */
+static int end_if_vacant(struct ph_accounts *accounts, struct ph_id source, struct ph_error *err)
 {
-    struct ph_bytes rest;
-    struct ph_mapping stored = {.source = mapping->source};
-    ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, mapping->source);
-    const int result = ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err);
-    while (result == PH_OK && next_mapping(&rest, arena, &stored)) {
-        struct ph_bytes target;
-        if (stored.type == mapping->type && canonical_source(stored.target, arena, &target, NULL) == PH_OK &&
-            ph_bytes_eq(target, mapping->target)) {
-            mapping->target = stored.target;
-            break;
+    bool is_vacant = false;
+    PH_TRY(ph_mapping_is_vacant(accounts, source, &is_vacant, err));
+    return is_vacant ? ph_mappings_end(accounts, source, err) : PH_OK;
+}
+
+static int refuse_duplicate(struct ph_error *err)
+{
+    return ph_fail(err, PH_ECONFLICT, "the mapping already exists");
+}
+
+int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    const struct ph_mapping given = with_addresses(accounts, mapping, &arena);
+    struct ph_mapping canonical;
+    struct census census = {0};
+    struct ph_bytes text = {0};
+    settle(accounts, given.target, &arena);
+    if (given.type == PH_MAPPING_FORWARD ||
+        !ph_bytes_eq(ph_address_base(given.source, accounts->options.subaddress_separator, &arena),
+                     given.source)) {
+        settle(accounts, given.source, &arena);
+    }
+    PH_TRY(check_new(accounts, &given, &arena, &canonical, &census, err));
+    if (census.has_duplicate) {
+        return refuse_duplicate(err);
+    }
+    if (census.is_hollow && !ph_id_is_set(given.source_id)) {
+        PH_TRY(end_if_vacant(accounts, ph_user_id(accounts, canonical.source), err));
+    }
+    take_ids(accounts, &given, &canonical);
+    PH_TRY(format_mapping(accounts, &canonical, &arena, &text, err));
+    PH_TRY(accounts->is_shared_with_james ? prepare_for_james(accounts, &canonical, text, &arena, err)
+                                          : ph_mapping_attach(accounts, &canonical, err));
+    const int result = apply(accounts, canonical.source_id, text, true, err);
+    return result == PH_ECONFLICT ? refuse_duplicate(err) : result;
+}
+
+int ph_mapping_store(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    const struct ph_mapping given = with_addresses(accounts, mapping, &arena);
+    struct ph_mapping canonical;
+    struct ph_bytes text = {0};
+    PH_TRY(canonical_mapping(&given, &arena, &canonical, err));
+    take_ids(accounts, &given, &canonical);
+    PH_TRY(format_mapping(accounts, &canonical, &arena, &text, err));
+    return ph_mapping_set_row(accounts, canonical.source_id, text, true, err);
+}
+
+/* ---- Removing ---- */
+
+/* An id that is not current may also be one of which this server has not learned yet. Its number is then a later time. */
+static bool has_ended(struct ph_accounts *accounts, const struct ph_mapping *mapping)
+{
+    const struct ph_bytes text = mapping->target_id.text;
+    uint64_t made_us = 0;
+    if (mapping->target.len > 0) {
+        return false;
+    }
+    (void)ph_bytes_to_u64(ph_bytes_from(text, ph_id_first_address(text).len + 1), &made_us);
+    return made_us <= ph_address_row(accounts->states, ph_user_name(accounts, mapping->target_id)).since_us;
+}
+
+/* Reads the rows of a source from the store, no further than necessary, so that a series of removals stays linear. */
+struct survey {
+    struct ph_accounts *accounts;
+    struct ph_arena *arena;
+    struct ph_mapping wanted; /* canonical; its target may be empty */
+    bool needs_text;
+    struct ph_bytes text; /* the stored form of WANTED, once it is found */
+    bool has_other;
+};
+
+/* A stored target may be spelled as it was typed, as in a store that came from James. */
+static bool is_same(const struct survey *survey, const struct ph_mapping *stored)
+{
+    const struct ph_mapping *wanted = &survey->wanted;
+    struct ph_bytes target;
+    if (stored->type != wanted->type || wanted->target.len == 0 ||
+        (ph_id_is_set(wanted->target_id) && !ph_id_eq(wanted->target_id, stored->target_id))) {
+        return false;
+    }
+    if (canonical_source(stored->target, survey->arena, &target, NULL) != PH_OK) {
+        return ph_bytes_eq(stored->target, wanted->target);
+    }
+    const struct ph_spellings spellings = ph_address_spellings(wanted->target, survey->arena);
+    for (unsigned i = 0; i < spellings.count; i++) {
+        if (ph_bytes_eq(spellings.list[i], target)) {
+            return true;
         }
     }
-    return result;
+    return false;
+}
+
+static int survey_row(struct ph_bytes text, void *ctx)
+{
+    struct survey *survey = ctx;
+    struct ph_mapping stored = survey->wanted;
+    const bool is_ours = ph_mapping_parse(survey->accounts, text, survey->arena, &stored);
+    if (is_ours && survey->text.len == 0 && is_same(survey, &stored)) {
+        survey->text = ph_arena_bytes(survey->arena, text);
+    } else if (!is_ours || !has_ended(survey->accounts, &stored)) {
+        survey->has_other = true;
+    }
+    return survey->has_other && (survey->text.len > 0 || !survey->needs_text) ? 1 : 0;
+}
+
+static int run_survey(struct survey *survey, struct ph_error *err)
+{
+    const struct ph_mapping_row row = row_of(survey->wanted.source_id, PH_BYTES(""));
+    const int result =
+        ph_store_mapping_get(survey->accounts->db, row.user, row.domain, survey_row, survey, err);
+    return result > 0 ? PH_OK : result;
+}
+
+/* Reports whether the id of SOURCE must outlast its stored mappings. */
+static int has_other_holder(struct ph_accounts *accounts, const struct ph_mapping *source,
+                            struct ph_arena *arena, bool *out_is_held, struct ph_error *err)
+{
+    struct ph_bytes members = {0};
+    struct ph_id user;
+    *out_is_held = true;
+    if (is_domain(source->source) || !ph_user_is_current(accounts, source->source_id)) {
+        return PH_OK;
+    }
+    const int result = ph_user_of_address(accounts, source->source, &user, err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    PH_TRY(ph_directory_targets(accounts, source->source, arena, &members, err));
+    *out_is_held = members.len > 0;
+    return PH_OK;
+}
+
+int ph_mapping_is_vacant(struct ph_accounts *accounts, struct ph_id source, bool *out_is_vacant,
+                         struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct survey survey = {accounts, &arena};
+    bool is_held = true;
+    (void)ph_mapping_set_source(accounts, source, &survey.wanted);
+    PH_TRY(run_survey(&survey, err));
+    PH_TRY(survey.has_other ? PH_OK : has_other_holder(accounts, &survey.wanted, &arena, &is_held, err));
+    *out_is_vacant = !is_held;
+    return PH_OK;
+}
+
+static int remove_one_of_several(struct survey *survey, struct ph_error *err)
+{
+    struct ph_mapping mapping = survey->wanted;
+    struct ph_bytes usual = {0};
+    if (survey->text.len == 0) {
+        PH_TRY(format_mapping(survey->accounts, &mapping, survey->arena, &usual, err));
+        const int result = apply(survey->accounts, mapping.source_id, usual, false, err);
+        if (result != PH_ENOTFOUND) {
+            return result;
+        }
+        survey->needs_text = true;
+        PH_TRY(run_survey(survey, err));
+    }
+    return survey->text.len == 0 ? PH_ENOTFOUND
+                                 : apply(survey->accounts, mapping.source_id, survey->text, false, err);
+}
+
+/* The id ends before its last row goes, so that an interruption leaves no rights to the next group of that name. Of two removals
+ * at once, each may see the other's row, so they look again afterwards. */
+static int remove_mapping(struct survey *survey, struct ph_error *err)
+{
+    struct ph_accounts *accounts = survey->accounts;
+    const struct ph_id source = survey->wanted.source_id;
+    bool is_held = survey->wanted.type == PH_MAPPING_FORWARD;
+    PH_TRY(run_survey(survey, err));
+    if (survey->has_other) {
+        PH_TRY(remove_one_of_several(survey, err));
+        return is_held ? PH_OK : end_if_vacant(accounts, source, err);
+    }
+    if (survey->text.len == 0) {
+        return PH_ENOTFOUND;
+    }
+    PH_TRY(is_held ? PH_OK : has_other_holder(accounts, &survey->wanted, survey->arena, &is_held, err));
+    PH_TRY(is_held ? PH_OK : ph_mappings_end(accounts, source, err));
+    return ph_mapping_set_row(accounts, source, survey->text, false, err);
 }
 
 int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
 {
-    struct ph_arena arena;
-    struct ph_mapping canonical;
-    ph_arena_init(&arena, 0);
-    int result = canonical_mapping(mapping, &arena, &canonical, err);
-    if (result == PH_OK && accounts->is_shared_with_james) {
-        result = find_spelling(accounts, &canonical, &arena, err);
+    PH_LOCAL_ARENA(arena);
+    const struct ph_mapping given = with_addresses(accounts, mapping, &arena);
+    struct survey survey = {accounts, &arena};
+    PH_TRY(canonical_mapping(&given, &arena, &survey.wanted, err));
+    take_ids(accounts, &given, &survey.wanted);
+    const int result =
+        ph_accounts_is_reserved(survey.wanted.source) ? PH_ENOTFOUND : remove_mapping(&survey, err);
+    if (result != PH_OK) {
+        return result == PH_ENOTFOUND ? ph_fail(err, result, "no such mapping") : result;
     }
-    if (result == PH_OK) {
-        result = ph_accounts_is_reserved(canonical.source)
-                     ? PH_ENOTFOUND
-                     : apply(accounts, &canonical, &arena, ph_store_mapping_remove, err);
-        /* A stored target may be spelled as it was typed, as in a store that came from James. */
-        const struct ph_spellings targets = ph_address_spellings(canonical.target, &arena);
-        for (unsigned i = 1;
-             result == PH_ENOTFOUND && i < targets.count && !ph_accounts_is_reserved(canonical.source); i++) {
-            canonical.target = targets.list[i];
-            result = apply(accounts, &canonical, &arena, ph_store_mapping_remove, err);
-        }
-        if (result == PH_ENOTFOUND) {
-            ph_fail(err, result, "no such mapping");
-        }
-    }
-    if (result == PH_OK && accounts->is_shared_with_james && is_catch_all(&canonical)) {
-        result = end_exemptions(accounts, canonical.source, &arena, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    return accounts->is_shared_with_james && is_catch_all(&survey.wanted)
+               ? end_exemptions(accounts, survey.wanted.source, &arena, err)
+               : PH_OK;
 }

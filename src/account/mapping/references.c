@@ -3,17 +3,17 @@
 
 #include <jansson.h>
 
-#include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/listing.h"
+#include "account/mapping/mappings-private.h"
+#include "account/user_name.h"
 #include "base/local.h"
 #include "db/statement_ids.h"
-#include "store/account/account_index.h"
 
 struct search {
     struct ph_accounts *accounts;
-    struct ph_bytes user;
+    struct ph_bytes address;
     char separator;
     struct ph_arena *arena;
     struct ph_arena scratch;
@@ -22,11 +22,19 @@ struct search {
     json_t *targets; /* the set of addresses that take_mapping looks for */
 };
 
+/* Returns nothing for an id that has ended, whose address may be another's. */
+static struct ph_bytes address_of(struct ph_accounts *accounts, struct ph_id id, struct ph_arena *arena)
+{
+    return ph_user_is_current(accounts, id) ? ph_user_address(accounts, id, arena) : PH_BYTES("");
+}
+
 static void keep(struct search *search, const struct ph_mapping *mapping)
 {
     struct ph_reference *reference = ph_arena_zalloc(search->arena, sizeof *reference);
     reference->mapping = (struct ph_mapping){ph_arena_bytes(search->arena, mapping->source),
-                                             ph_arena_bytes(search->arena, mapping->target), mapping->type};
+                                             ph_arena_bytes(search->arena, mapping->target), mapping->type,
+                                             ph_id_copy(search->arena, mapping->source_id),
+                                             ph_id_copy(search->arena, mapping->target_id)};
     *search->last = reference;
     search->last = &reference->next;
 }
@@ -44,7 +52,8 @@ static bool has_name(const json_t *set, struct ph_bytes name)
 /* An address is a subaddress, or follows a domain alias, only if it is no user and no alias itself. */
 static int find_use(struct search *search, struct ph_bytes address, bool *out_is_used)
 {
-    const int result = ph_accounts_check_user(search->accounts, address, search->err);
+    const int result =
+        ph_accounts_check_user(search->accounts, ph_user_id(search->accounts, address), search->err);
     *out_is_used = true;
     return result == PH_ENOTFOUND ? ph_accounts_has_alias(search->accounts, address, out_is_used, search->err)
                                   : result;
@@ -59,7 +68,7 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
     bool is_used = false;
     ph_arena_reset(&search->scratch);
     /* James stores a target as it was typed. */
-    if (ph_bytes_eq(mapping->source, search->user) ||
+    if (ph_bytes_eq(mapping->source, search->address) ||
         ph_address_canonical(mapping->target, &search->scratch, &target, NULL) != PH_OK) {
         return PH_OK;
     }
@@ -77,13 +86,11 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
     return PH_OK;
 }
 
-/* Without the account index a search reads all mappings, so the first one serves all targets. */
+/* In a keyspace shared with James a search reads all mappings, so the first one serves all targets. */
 static int search_targets(struct search *search)
 {
-    bool has_index = true;
-    int result = json_object_size(search->targets) > 1
-                     ? ph_store_index_is_complete(search->accounts->db, &has_index, search->err)
-                     : PH_OK;
+    const bool has_index = !search->accounts->is_shared_with_james;
+    int result = PH_OK;
     ph_arena_init(&search->scratch, 0);
     for (void *at = json_object_iter(search->targets); result == PH_OK && at != NULL;
          at = has_index ? json_object_iter_next(search->targets, at) : NULL) {
@@ -95,47 +102,61 @@ static int search_targets(struct search *search)
     return result;
 }
 
-int ph_references_find(struct ph_accounts *accounts, struct ph_bytes user, char subaddress_separator,
+int ph_references_find(struct ph_accounts *accounts, struct ph_id user, char subaddress_separator,
                        struct ph_arena *arena, struct ph_reference **out_first, struct ph_error *err)
 {
     json_auto_t *targets = json_object();
-    struct search search = {accounts,          user,       subaddress_separator, arena,
-                            .last = out_first, .err = err, .targets = targets};
+    struct search search = {accounts,
+                            address_of(accounts, user, arena),
+                            subaddress_separator,
+                            arena,
+                            .last = out_first,
+                            .err = err,
+                            .targets = targets};
     *out_first = NULL;
-    add_name(targets, user);
+    if (search.address.len > 0) {
+        add_name(targets, search.address);
+    }
     return search_targets(&search);
 }
 
 static int take_sources(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct search *search = ctx;
-    struct ph_mapping mapping = {.target = search->user, .type = (enum ph_mapping_type)index};
+    struct ph_mapping mapping = {.target = search->address,
+                                 .type = (enum ph_mapping_type)index,
+                                 .target_id = ph_user_id(search->accounts, search->address)};
     int result;
     while ((result = ph_rows_next(rows, err)) == 1) {
-        if (ph_row_bytes(rows, 0, &mapping.source) && !ph_bytes_eq(mapping.source, search->user)) {
-            mapping.source = ph_bytes_from(mapping.source, ph_accounts_is_reserved(mapping.source) ? 1 : 0);
+        struct ph_bytes text = {0};
+        if (!ph_row_bytes(rows, 0, &text)) {
+            continue;
+        }
+        const struct ph_id source = ph_id_stored(ph_bytes_from(text, ph_accounts_is_reserved(text) ? 1 : 0));
+        if (ph_mapping_set_source(search->accounts, source, &mapping) &&
+            !ph_id_eq(source, mapping.target_id)) {
             keep(search, &mapping);
         }
     }
     return result;
 }
 
-int ph_references_find_exact(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_references_find_exact(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                              struct ph_reference **out_first, struct ph_error *err)
 {
-    static const char *const prefixes[] = {
-        [PH_MAPPING_ALIAS] = "alias", [PH_MAPPING_GROUP] = "group", [PH_MAPPING_FORWARD] = "forward"};
-    enum { COUNT = sizeof prefixes / sizeof prefixes[0] };
-    struct search search = {.user = user, .arena = arena, .last = out_first};
+    enum { COUNT = PH_MAPPING_FORWARD + 1 };
+    struct search search = {accounts, address_of(accounts, user, arena), .arena = arena, .last = out_first};
+    const struct ph_bytes reference = accounts->is_shared_with_james ? search.address : user.text;
     struct ph_value params[COUNT];
     struct ph_db_read reads[COUNT];
-    for (unsigned i = 0; i < COUNT; i++) {
-        params[i] = ph_text_str(
-            ph_arena_printf(arena, "%s:%.*s", prefixes[i], (int)user.len, (const char *)user.ptr));
-        reads[i] = (struct ph_db_read){PH_STMT_MAPPING_SOURCES, 1, &params[i]};
+    for (unsigned type = 0; type < COUNT; type++) {
+        params[type] = ph_text(ph_mapping_text(type, reference, arena));
+        reads[type] = (struct ph_db_read){PH_STMT_MAPPING_SOURCES, 1, &params[type]};
     }
     *out_first = NULL;
-    return ph_db_query_each(accounts->db, reads, COUNT, NULL, take_sources, &search, err);
+    return search.address.len == 0
+               ? PH_OK
+               : ph_db_query_each(accounts->db, reads, COUNT, NULL, take_sources, &search, err);
 }
 
 static int count_mapping(const struct ph_mapping *mapping, void *ctx)
@@ -151,7 +172,7 @@ int ph_references_find_domain_aliases(struct ph_accounts *accounts, struct ph_by
 {
     struct ph_bytes local = {0};
     struct ph_bytes domain = {0};
-    struct search search = {.user = address, .arena = arena, .last = out_first};
+    struct search search = {accounts, address, .arena = arena, .last = out_first};
     *out_first = NULL;
     if (!ph_address_split(address, &local, &domain)) {
         return PH_OK;
@@ -167,6 +188,7 @@ int ph_references_find_domain_aliases(struct ph_accounts *accounts, struct ph_by
         PH_TRY(ph_mapping_list(accounts, *source, count_mapping, &targets, err));
         if (targets == 1 && ph_bytes_starts(*source, PH_BYTES("@"))) {
             *source = ph_address_join(local, ph_bytes_from(*source, 1), arena);
+            (*at)->mapping.source_id = ph_user_id(accounts, *source);
             at = &(*at)->next;
         } else {
             *at = (*at)->next;
@@ -208,14 +230,21 @@ int ph_references_count_targets(struct ph_accounts *accounts, const struct ph_ma
 }
 
 /* Each pass searches for the aliases that the one before has found. */
-int ph_references_find_all(struct ph_accounts *accounts, struct ph_bytes user, char subaddress_separator,
+int ph_references_find_all(struct ph_accounts *accounts, struct ph_id user, char subaddress_separator,
                            struct ph_arena *arena, struct ph_reference **out_first, struct ph_error *err)
 {
     json_auto_t *targets = json_object();
-    struct search search = {accounts,          user,       subaddress_separator, arena,
-                            .last = out_first, .err = err, .targets = targets};
+    struct search search = {accounts,
+                            address_of(accounts, user, arena),
+                            subaddress_separator,
+                            arena,
+                            .last = out_first,
+                            .err = err,
+                            .targets = targets};
     *out_first = NULL;
-    add_name(targets, user);
+    if (search.address.len > 0) {
+        add_name(targets, search.address);
+    }
     json_auto_t *seen = json_object();
     while (json_object_size(targets) > 0) {
         struct ph_reference **found = search.last;
@@ -235,12 +264,13 @@ int ph_references_find_all(struct ph_accounts *accounts, struct ph_bytes user, c
 }
 
 /* Each alias that is followed has one target, so no alias is reached twice. */
-int ph_references_add_indirect(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+int ph_references_add_indirect(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                                struct ph_reference *first, struct ph_error *err)
 {
+    const struct ph_bytes address = address_of(accounts, user, arena);
     int result = PH_OK;
     for (struct ph_reference *at = first; result == PH_OK && at != NULL; at = at->next) {
-        const struct ph_bytes source = at->mapping.source;
+        const struct ph_id source = at->mapping.source_id;
         struct ph_reference *found = NULL;
         unsigned targets = 0;
         result = ph_references_count_targets(accounts, &at->mapping, &targets, err);
@@ -250,7 +280,7 @@ int ph_references_add_indirect(struct ph_accounts *accounts, struct ph_bytes use
         while (found != NULL) {
             struct ph_reference *one = found;
             found = one->next;
-            if (!ph_bytes_eq(one->mapping.source, user)) {
+            if (!ph_bytes_eq(one->mapping.source, address)) {
                 one->next = at->next;
                 at->next = one;
             }
@@ -265,16 +295,20 @@ static int find_other_forward(const struct ph_mapping *mapping, void *ctx)
     return PH_OK;
 }
 
+int ph_forward_remove_lone_copy(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                                struct ph_error *err)
+{
+    const struct ph_mapping copy = {mapping->source, mapping->source, PH_MAPPING_FORWARD, mapping->source_id,
+                                    mapping->source_id};
+    bool has_other = false;
+    PH_TRY(ph_mapping_list(accounts, mapping->source, find_other_forward, &has_other, err));
+    const int result = has_other ? PH_OK : ph_mapping_remove(accounts, &copy, err);
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
 int ph_reference_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
 {
-    bool has_other = mapping->type != PH_MAPPING_FORWARD;
-    int result = ph_mapping_remove(accounts, mapping, err);
-    if (!has_other && (result == PH_OK || result == PH_ENOTFOUND)) {
-        result = ph_mapping_list(accounts, mapping->source, find_other_forward, &has_other, err);
-    }
-    if (!has_other && result == PH_OK) {
-        result = ph_mapping_remove(
-            accounts, &(struct ph_mapping){mapping->source, mapping->source, PH_MAPPING_FORWARD}, err);
-    }
-    return result == PH_ENOTFOUND ? PH_OK : result;
+    const int result = ph_mapping_remove(accounts, mapping, err);
+    PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
+    return mapping->type == PH_MAPPING_FORWARD ? ph_forward_remove_lone_copy(accounts, mapping, err) : PH_OK;
 }

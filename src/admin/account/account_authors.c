@@ -15,8 +15,8 @@ static bool is_suspension(const char *name)
 
 static struct ph_authored setting_of(const struct ph_account_job *job, const char *name, const char *value)
 {
-    return (struct ph_authored){ph_term_account(job->admin->accounts, job->user, job->arena), name,
-                                PH_BYTES(""), ph_bytes_str(value),
+    return (struct ph_authored){ph_term_account(job->user, job->arena), name, PH_BYTES(""),
+                                ph_bytes_str(value),
                                 strcmp(value, "totp") == 0 ? PH_AUTHOR_USER : PH_AUTHOR_SITE};
 }
 
@@ -24,8 +24,8 @@ enum ph_rule_author ph_account_author(const struct ph_account_job *job, const ch
 {
     if (is_suspension(name)) {
         struct ph_bytes state = {0};
-        (void)ph_account_state_get(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_SUSPENDED, job->user,
-                                   job->arena, &state);
+        (void)ph_account_state_get(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_SUSPENDED,
+                                   job->user.text, job->arena, &state);
         return ph_bytes_eq(state, PH_BYTES(DELEGATED)) ? PH_AUTHOR_CUSTOMER : PH_AUTHOR_SITE;
     }
     const struct ph_authored setting = setting_of(job, name, value);
@@ -47,7 +47,7 @@ static int record(const struct ph_account_job *job, const char *name, const char
     }
     return ph_author_is_recorded(&setting, author)
                ? ph_account_state_set(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_SUSPENDED,
-                                      job->user, PH_BYTES(DELEGATED), job->err)
+                                      job->user.text, PH_BYTES(DELEGATED), job->err)
                : PH_OK;
 }
 

@@ -2,15 +2,16 @@
 #include "admin/account/account_kind-private.h"
 
 #include "account/holds.h"
-#include "account/identity.h"
 #include "account/mapping/james_mappings.h"
 #include "account/records.h"
 #include "account/unclaimed.h"
 #include "admin/account/account_authors.h"
 #include "admin/account/rule_types.h"
+#include "auth/access.h"
 #include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "base/thread.h"
+#include "mailbox/owner.h"
 #include "store/account/user.h"
 
 int ph_kind_put(struct ph_kind_run *run, json_t *value)
@@ -26,32 +27,19 @@ struct ph_bytes ph_kind_text(const json_t *value)
                                  : PH_BYTES("");
 }
 
-/* ---- The generic steps, for a state or a partition that a name or an account's key owns ---- */
-
-/* After the user is gone, the key is that of the removed account. */
-static struct ph_bytes owner_of(const struct ph_kind_run *run)
-{
-    struct ph_account_states *states = ph_accounts_states(run->admin->accounts);
-    if (run->member.kind->owner != PH_OWNER_KEY) {
-        return run->user;
-    }
-    const struct ph_bytes latest = ph_identity_latest(states, run->user, run->arena);
-    return ph_identity_was_removed(states, latest, run->arena)
-               ? latest
-               : ph_identity_key(states, run->user, run->arena);
-}
+/* ---- The generic steps, for a state or a partition that an account owns ---- */
 
 static bool get_state(const struct ph_kind_run *run, struct ph_bytes *out_value)
 {
     return ph_account_state_get(ph_accounts_states(run->admin->accounts),
-                                (enum ph_account_state)run->member.kind->id, owner_of(run), run->arena,
+                                (enum ph_account_state)run->member.kind->id, run->user.text, run->arena,
                                 out_value);
 }
 
-static int set_state(const struct ph_kind_run *run, struct ph_bytes owner, struct ph_bytes value)
+static int set_state(const struct ph_kind_run *run, struct ph_bytes value)
 {
     return ph_account_state_set(ph_accounts_states(run->admin->accounts),
-                                (enum ph_account_state)run->member.kind->id, owner, value, run->err);
+                                (enum ph_account_state)run->member.kind->id, run->user.text, value, run->err);
 }
 
 static int list_flag(struct ph_kind_run *run)
@@ -63,33 +51,18 @@ static int list_flag(struct ph_kind_run *run)
 static int remove_state(struct ph_kind_run *run)
 {
     struct ph_bytes value;
-    return get_state(run, &value) ? set_state(run, owner_of(run), PH_BYTES("")) : PH_OK;
-}
-
-static int move_state(struct ph_kind_run *run)
-{
-    struct ph_bytes value;
-    PH_TRY(get_state(run, &value) ? set_state(run, run->to, value) : PH_OK);
-    return remove_state(run);
+    return get_state(run, &value) ? set_state(run, PH_BYTES("")) : PH_OK;
 }
 
 static int restore_flag(struct ph_kind_run *run, const json_t *value)
 {
-    return json_is_true(value) ? set_state(run, owner_of(run), PH_BYTES("1")) : PH_OK;
+    return json_is_true(value) ? set_state(run, PH_BYTES("1")) : PH_OK;
 }
 
 static int remove_partition(struct ph_kind_run *run)
 {
-    ph_records_remove(&run->plan, (enum ph_record_id)run->member.kind->id, owner_of(run));
+    ph_records_remove(&run->plan, (enum ph_record_id)run->member.kind->id, run->user);
     return PH_OK;
-}
-
-static int move_partition(struct ph_kind_run *run)
-{
-    return run->member.kind->ends_with_name
-               ? remove_partition(run)
-               : ph_records_move(run->admin->db, run->admin->clock, (enum ph_record_id)run->member.kind->id,
-                                 run->user, run->to, run->err);
 }
 
 /* ---- Visiting the members ---- */
@@ -103,9 +76,9 @@ bool ph_account_next_member(size_t *at, struct ph_account_member *out_member)
         if (kind->is_rule) {
             const struct ph_rule_field *field =
                 &ph_rule_type_of((enum ph_account_state)kind->id)->fields[part];
-            *out_member = (struct ph_account_member){
-                kind, part, field->member,
-                PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_REUSE | field->events, field->restore};
+            *out_member = (struct ph_account_member){kind, part, field->member,
+                                                     PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | field->events,
+                                                     field->restore};
         } else {
             *out_member = (struct ph_account_member){kind, 0, part == 0 ? kind->name : NULL, kind->events,
                                                      kind->restore};
@@ -131,10 +104,9 @@ static int lack_restore(struct ph_kind_run *run, const json_t *value)
 static struct ph_kind_steps steps_of(const struct ph_record_kind *kind)
 {
     static const struct ph_kind_steps *const lists[] = {ph_login_steps, ph_mail_steps};
-    static const struct ph_kind_steps of_state = {0, list_flag, remove_state, move_state, NULL, restore_flag};
-    static const struct ph_kind_steps of_partition = {0,    NULL,        remove_partition, move_partition,
-                                                      NULL, lack_restore};
-    static const struct ph_kind_steps of_tables = {0, NULL, lack_step, lack_step, NULL, lack_restore};
+    static const struct ph_kind_steps of_state = {0, list_flag, remove_state, restore_flag};
+    static const struct ph_kind_steps of_partition = {0, NULL, remove_partition, lack_restore};
+    static const struct ph_kind_steps of_tables = {0, NULL, lack_step, lack_restore};
     struct ph_kind_steps own = {0};
     if (kind->is_rule) {
         return ph_rule_steps;
@@ -148,7 +120,6 @@ static struct ph_kind_steps steps_of(const struct ph_record_kind *kind)
     generic = kind->tables != NULL ? &of_tables : generic;
     own.list = own.list != NULL ? own.list : generic->list;
     own.remove = own.remove != NULL ? own.remove : generic->remove;
-    own.move = own.move != NULL ? own.move : generic->move;
     own.restore = own.restore != NULL ? own.restore : generic->restore;
     return own;
 }
@@ -265,71 +236,41 @@ int ph_account_clear_kind(const struct ph_account_job *job, int kind)
     return run_step(&run, steps_of(run.member.kind).remove);
 }
 
-static int move_member(struct ph_kind_run *run)
-{
-    const struct ph_kind_steps steps = steps_of(run->member.kind);
-    return steps.move_mail != NULL ? steps.move_mail(run->admin->mailboxes, run->user, run->to, run->err)
-                                   : steps.move(run);
-}
-
-int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass, struct ph_bytes to)
-{
-    struct ph_kind_run run = run_of(job, pass);
-    struct ph_mailboxes *mailboxes = job->admin->mailboxes;
-    struct ph_kind_steps steps;
-    int result = PH_OK;
-    run.to = to;
-    for (size_t at = 0; result == PH_OK && select_next(&run, &at, &steps);) {
-        result = run_step(&run, move_member);
-    }
-    ph_mailboxes_forget_user(mailboxes, run.user);
-    ph_mailboxes_forget_user(mailboxes, to);
-    return result;
-}
-
-int ph_account_salt_name(const struct ph_account_job *job)
-{
-    char salt[PH_UUID_TEXT_LEN + 1];
-    const struct ph_uuid id = ph_uuid_gen_next(ph_mailboxes_ids(job->admin->mailboxes));
-    ph_uuid_format(&id, salt);
-    return ph_account_state_set(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_ID_SALT, job->user,
-                                ph_bytes_str(salt), job->err);
-}
-
-/* The name is vacated before the row goes, so that no interruption leaves the account's key to the next holder. */
+/* The id ends before the row goes, so that no interruption leaves it to the next holder. In a keyspace shared with James, that holder
+ * gets the same id, so nothing can outlive the account there. */
 static int remove_account(const struct ph_account_job *job, json_t *out, bool is_repeat)
 {
     struct ph_accounts *accounts = job->admin->accounts;
-    struct ph_account_states *states = ph_accounts_states(accounts);
+    const bool is_reused = ph_accounts_is_shared_with_james(accounts);
     struct ph_account_job everywhere = *job;
     everywhere.is_everywhere = !job->is_dry_run;
-    int result = ph_account_clear(&everywhere, PH_ACCOUNT_REMOVE, out);
-    if (result != PH_OK || job->is_dry_run) {
-        return result;
+    PH_TRY(ph_account_clear(&everywhere, PH_ACCOUNT_REMOVE, out));
+    if (job->is_dry_run) {
+        return PH_OK;
     }
-    if (!is_repeat || !ph_identity_is_vacant(states, job->user)) {
-        result = ph_identity_vacate(states, job->user, job->err);
-    }
-    result = result == PH_OK ? ph_user_remove(accounts, job->user, job->err) : result;
-    result = result == PH_ENOTFOUND && is_repeat ? PH_OK : result;
+    PH_TRY(is_reused ? ph_account_clear_kind(&everywhere, PH_RECORD_OIDC_SUBJECT) : PH_OK);
+    PH_TRY(ph_id_end(accounts, job->user, job->err));
+    const int result = ph_user_remove(accounts, job->user, job->err);
     ph_auth_forget(job->admin->auth, job->user);
-    result = result == PH_OK ? ph_identity_note_removal(states, job->user, job->err) : result;
-    return result == PH_OK ? ph_account_clear(job, PH_ACCOUNT_PURGE, NULL) : result;
+    PH_TRY(result == PH_ENOTFOUND && is_repeat ? PH_OK : result);
+    PH_TRY(ph_access_end_sessions(job->admin->auth, job->user, PH_SESSIONS_ALL, job->err));
+    PH_TRY(is_reused ? ph_account_clear_kind(job, PH_ACCOUNT_VALID_AFTER) : PH_OK);
+    PH_TRY(ph_account_clear(job, PH_ACCOUNT_PURGE, NULL));
+    ph_mailboxes_forget_user(job->admin->mailboxes, job->user);
+    return PH_OK;
 }
 
-/* In a cluster, the state REMOVING turns new mail away, and lets a server complete the removal. The salt keeps a late or
- * interrupted delivery from the next user of the name. */
+/* In a cluster, the state REMOVING turns new mail away, and lets a server complete the removal. */
 int ph_account_remove(const struct ph_account_job *job, json_t *out)
 {
     struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
     if (job->is_dry_run || !ph_mailboxes_caps(job->admin->mailboxes)->has_catalog) {
         return remove_account(job, out, false);
     }
-    const bool is_repeat = ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL);
+    const bool is_repeat = ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user.text, NULL, NULL);
     PH_TRY(is_repeat ? PH_OK : ph_store_user_check(job->admin->db, job->user, job->err));
-    PH_TRY(ph_account_state_set(states, PH_ACCOUNT_REMOVING, job->user, PH_BYTES("1"), job->err));
+    PH_TRY(ph_account_state_set(states, PH_ACCOUNT_REMOVING, job->user.text, PH_BYTES("1"), job->err));
     int result = remove_account(job, out, is_repeat);
-    result = result == PH_OK ? ph_account_salt_name(job) : result;
     /* A hold that was placed during the removal makes a step fail, and ends it. */
     struct ph_error hold = {0};
     if (result != PH_OK &&
@@ -337,7 +278,7 @@ int ph_account_remove(const struct ph_account_job *job, json_t *out)
         result = ph_fail(job->err, PH_EDENIED, "the removal was abandoned partway: %.200s", hold.text);
     }
     if (result == PH_OK || result == PH_EDENIED) {
-        const int cleared = ph_account_state_set(states, PH_ACCOUNT_REMOVING, job->user, PH_BYTES(""),
+        const int cleared = ph_account_state_set(states, PH_ACCOUNT_REMOVING, job->user.text, PH_BYTES(""),
                                                  result == PH_OK ? job->err : NULL);
         return result == PH_OK ? cleared : result;
     }
@@ -366,56 +307,58 @@ void ph_account_await_servers(const struct ph_admin *admin, uint64_t since_us)
     }
 }
 
-/* Reports whether the name still has the mailbox ids of the holder who gave it up at REMOVED_US. */
-static bool lacks_salt(const struct ph_account_job *job, uint64_t removed_us)
+uint64_t ph_account_id_made_us(struct ph_id id)
 {
-    struct ph_bytes salt = {0};
-    struct ph_uuid id;
-    (void)ph_account_state_get(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_ID_SALT, job->user,
-                               job->arena, &salt);
-    return ph_mailboxes_caps(job->admin->mailboxes)->has_catalog &&
-           (ph_uuid_parse(salt, &id) != PH_OK || ph_uuid_unix_us(&id) < removed_us);
+    uint64_t time_us = 0;
+    return ph_bytes_to_u64(ph_bytes_from(id.text, ph_id_first_address(id.text).len + 1), &time_us) ? time_us
+                                                                                                   : 0;
 }
 
-/* A server that had not learned of the removal or the rename has stored by name. One that had learned only that the name was vacant has
- * stored under the next holder's key. A rename has read every datacenter, so its old name can also be given out while one is down. */
-static int clear_for_reuse(const struct ph_account_job *job, bool is_renamed)
+/* An id is also not current if it is newer than the row of its address, or if a rival in another datacenter got that address too. */
+bool ph_account_has_ended(const struct ph_admin *admin, struct ph_id id)
 {
-    struct ph_account_job reuse = *job;
-    const int result = ph_account_states_confirm(ph_accounts_states(job->admin->accounts), job->err);
-    PH_TRY(result == PH_EUNAVAILABLE && is_renamed ? PH_OK : result);
-    reuse.is_everywhere = result == PH_OK;
-    return ph_account_clear(&reuse, PH_ACCOUNT_PURGE | PH_ACCOUNT_REUSE, NULL);
+    struct ph_account_states *states = ph_accounts_states(admin->accounts);
+    const struct ph_bytes address = ph_id_address(states, id);
+    const struct ph_address_row row = ph_address_row(states, address);
+    const uint64_t made_us = ph_account_id_made_us(id);
+    const bool is_replaced = ph_id_eq(row.previous, id) || made_us < ph_account_id_made_us(row.id) ||
+                             (ph_id_is_set(row.previous) && made_us < row.since_us);
+    return is_replaced && !ph_id_eq(row.id, id) && ph_unclaimed_list(states, address, NULL, NULL) == 0 &&
+           !ph_account_state_get(states, PH_ACCOUNT_REMOVING, id.text, NULL, NULL);
 }
 
-/* James stores mail for users who have no row. */
-int ph_account_prepare_name(const struct ph_account_job *job)
+/* A row remains after an interrupted removal, or after a late change of the password. */
+int ph_account_purge(const struct ph_account_job *job)
+{
+    const int found = ph_store_user_check(job->admin->db, job->user, job->err);
+    if (found != PH_ENOTFOUND) {
+        PH_TRY(found);
+        PH_TRY(ph_account_clear(job, PH_ACCOUNT_REMOVE, NULL));
+        PH_TRY(ph_user_remove(job->admin->accounts, job->user, job->err));
+    }
+    return ph_account_clear(job, PH_ACCOUNT_PURGE, NULL);
+}
+
+/* A server that has not learned of the new id would still resolve the address to the previous one. */
+int ph_account_prepare_name(const struct ph_account_job *job, struct ph_bytes address)
 {
     struct ph_accounts *accounts = job->admin->accounts;
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_former_holders former;
     /* Another server may have removed the user less than a poll ago. */
     PH_TRY(ph_account_learn_changes(job->admin, job->err));
-    if (job->is_dry_run || !ph_account_state_get(states, PH_ACCOUNT_HOLDERS, job->user, NULL, NULL) ||
-        ph_accounts_is_shared_with_james(accounts) ||
-        ph_account_check_settled(accounts, job->user, NULL) != PH_OK) {
+    const struct ph_address_row row = ph_address_row(states, address);
+    if (job->is_dry_run || !ph_id_is_set(row.previous) || ph_accounts_is_shared_with_james(accounts)) {
         return PH_OK;
     }
-    int result = ph_store_user_check(job->admin->db, job->user, job->err);
-    if (result != PH_ENOTFOUND) {
-        return result;
+    const int found = ph_store_user_check(job->admin->db, row.id, job->err);
+    if (found != PH_ENOTFOUND) {
+        return found;
     }
-    /* An interrupted addition leaves a holder without a row, and then the name lacks its salt too. */
-    result =
-        ph_identity_is_vacant(states, job->user) ? PH_OK : ph_identity_vacate(states, job->user, job->err);
-    ph_identity_former(states, job->user, job->arena, &former);
-    ph_account_await_servers(job->admin, former.until_us);
-    const int found = result == PH_OK ? ph_store_user_check(job->admin->db, job->user, job->err) : result;
-    const bool is_renamed = ph_account_state_get(states, PH_ACCOUNT_RENAMED, job->user, NULL, NULL);
-    result = found == PH_ENOTFOUND ? clear_for_reuse(job, is_renamed) : found;
-    if (result == PH_OK && found == PH_ENOTFOUND && !is_renamed && lacks_salt(job, former.until_us)) {
-        result = ph_account_salt_name(job);
-        ph_account_await_servers(job->admin, ph_real_us(job->admin->clock));
+    ph_account_await_servers(job->admin, row.since_us);
+    if (ph_account_has_ended(job->admin, row.previous)) {
+        struct ph_error ignored = {0}; /* what stays leads nowhere, and `check` finds it */
+        (void)!ph_account_purge(
+            &(struct ph_account_job){job->admin, job->by, row.previous, job->arena, &ignored});
     }
-    return result;
+    return PH_OK;
 }

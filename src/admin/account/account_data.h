@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Everything that is stored for an account, as account/records.def declares it. A kind that is added there is
- * shown, removed, renamed and restored with the account.
+ * shown, removed and restored with the account.
  *
- * USER is canonical. Every step can be repeated. Threads: any. Blocking: the store.
+ * Every step can be repeated. Threads: any. Blocking: the store.
  */
 #ifndef PH_ADMIN_ACCOUNT_DATA_H
 #define PH_ADMIN_ACCOUNT_DATA_H
 
+#include "account/ids.h"
 #include "account/record_kinds.h"
 #include "admin/core/operations.h"
 
@@ -26,11 +27,11 @@ bool ph_account_next_member(size_t *at, struct ph_account_member *out_member);
 struct ph_account_job {
     const struct ph_admin *admin;
     const struct ph_by *by; /* for the history; may be NULL */
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_arena *arena;
     struct ph_error *err;
     bool is_dry_run;
-    bool is_everywhere; /* a removal or a move also finds what only another datacenter has yet */
+    bool is_everywhere; /* a removal also finds what only another datacenter has yet */
 };
 
 /* Adds one member for each kind to OUT. This is also the form in which settings leave a backup. */
@@ -46,17 +47,19 @@ int ph_account_restore_settings(const struct ph_account_job *job, const json_t *
 int ph_account_clear(const struct ph_account_job *job, enum ph_account_event event, json_t *out) PH_MUST_USE;
 /* Removes one KIND, as a lockdown would. */
 int ph_account_clear_kind(const struct ph_account_job *job, int kind) PH_MUST_USE;
-/* Moves the kinds of one of the two passes of a rename (admin/account/user_rename.h). */
-int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass,
-                    struct ph_bytes to) PH_MUST_USE;
 
-/* Makes the name derive other mailbox ids from now on. */
-int ph_account_salt_name(const struct ph_account_job *job) PH_MUST_USE;
-/* Removes the whole account, with OUT as in ph_account_clear. The caller has claimed the name (admin/account/name_claim.h). */
+/* Removes the whole account, with OUT as in ph_account_clear. The caller has claimed the name (admin/account/name_claim.h).
+ * To complete an interrupted removal, the id may have ended. */
 int ph_account_remove(const struct ph_account_job *job, json_t *out) PH_MUST_USE;
-/* Part of admin/account/user_adding.h. If a user gave up that name, it waits until all servers know, and deletes what they still stored
- * for that user. Aliases, groups and rules that have only the address stay, because they may be meant for the next holder. */
-int ph_account_prepare_name(const struct ph_account_job *job) PH_MUST_USE;
+/* Returns the Unix time in ID, or 0 for the first id of an address. */
+uint64_t ph_account_id_made_us(struct ph_id id);
+/* Reports whether the end of ID is on record, and no removal of it is in progress. Does not block. */
+bool ph_account_has_ended(const struct ph_admin *admin, struct ph_id id);
+/* Deletes what is left under the id of the job, for which that is true. */
+int ph_account_purge(const struct ph_account_job *job) PH_MUST_USE;
+/* Precedes giving ADDRESS to an account; the job's user is not used. If the address was given up, it waits until all servers know, and
+ * tries to delete what they still stored for a removed holder. */
+int ph_account_prepare_name(const struct ph_account_job *job, struct ph_bytes address) PH_MUST_USE;
 /* Learns the changes of the account states that other servers made since the last poll. */
 int ph_account_learn_changes(const struct ph_admin *admin, struct ph_error *err) PH_MUST_USE;
 /* Waits until every running server has learned of a change of the account states at SINCE_US. */

@@ -12,10 +12,10 @@
 /* Returns an object with "role" and "domains"; these are separated by commas, or "all". */
 json_t *ph_role_item(const struct ph_role *role, struct ph_arena *arena);
 /* Returns GRANT as `support list` and `user show` list it. */
-json_t *ph_support_item(const struct ph_support_grant *grant);
+json_t *ph_support_item(struct ph_accounts *accounts, const struct ph_support_grant *grant);
 /* Returns HOLD as `hold list` lists it. */
-json_t *ph_hold_item(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_arena *arena);
-/* Returns a new array with the holds that apply to NAME, or with all holds if it is empty. */
-json_t *ph_hold_items(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena);
+json_t *ph_hold_item(struct ph_accounts *accounts, const struct ph_legal_hold *hold);
+/* Returns a new array with the items of the list HOLDS. */
+json_t *ph_hold_items(struct ph_accounts *accounts, const struct ph_legal_hold *holds);
 
 #endif

@@ -5,15 +5,13 @@
 
 #include "account/mapping/references.h"
 #include "admin/account/account_data.h"
-#include "mailbox/user/move.h"
 
 struct ph_kind_run {
     const struct ph_admin *admin;
     struct ph_account_member member;
     enum ph_account_event event;
     struct ph_access access; /* an administrator's */
-    struct ph_bytes user;
-    struct ph_bytes to; /* of a rename */
+    struct ph_id user;
     bool is_everywhere;
     struct ph_arena *arena;
     struct ph_error *err;
@@ -30,8 +28,6 @@ struct ph_kind_steps {
     int id; /* of the kind; 0 ends a list */
     ph_kind_step *list;
     ph_kind_step *remove;
-    ph_kind_step *move;
-    ph_user_move_step *move_mail;                                 /* instead of `move` */
     int (*restore)(struct ph_kind_run *run, const json_t *value); /* from what `list` gave */
 };
 

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that concern logins and addresses. */
 #include "account/authors.h"
-#include "account/directory/directory.h"
-#include "account/identity.h"
 #include "account/last_login.h"
 #include "account/subject.h"
-#include "account/user_move.h"
 #include "account/user_name.h"
 #include "admin/account/account_items.h"
 #include "admin/account/account_kind-private.h"
@@ -19,6 +16,7 @@
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
 #include "auth/credential/valid_after.h"
+#include "base/array.h"
 #include "base/json.h"
 #include "base/local.h"
 #include "delivery/policy/rules.h"
@@ -56,7 +54,7 @@ static int restore_limits(struct ph_kind_run *run, const json_t *value)
     return ph_access_set_limits(run->admin->accounts, run->user, &limits, run->err);
 }
 
-/* ---- What is stored under the account's key ---- */
+/* ---- OIDC subject, lockdown time, last login and authors ---- */
 
 static int list_subject(struct ph_kind_run *run)
 {
@@ -68,7 +66,6 @@ static int list_subject(struct ph_kind_run *run)
                                             ph_op_string(bound.issuer)));
 }
 
-/* The binding of a former holder stays under their own key. */
 static int remove_subject(struct ph_kind_run *run)
 {
     struct ph_subject bound = {0};
@@ -89,7 +86,7 @@ static int restore_subject(struct ph_kind_run *run, const json_t *value)
     }
     json_array_append_new(
         run->value, ph_json_cstring(ph_arena_printf(run->arena, "%s: %s", run->member.name, run->err->text)));
-    /* A restored account has its old key again, and with it the binding that outlived its removal. */
+    /* A restored account has its old id again, and with it the binding that outlived its removal. */
     struct ph_subject present = {0};
     PH_TRY(ph_subject_get(accounts, run->user, run->arena, &present, run->err));
     return ph_bytes_eq(present.subject, bound.subject)
@@ -128,16 +125,7 @@ static int remove_last_login(struct ph_kind_run *run)
 
 static int remove_authors(struct ph_kind_run *run)
 {
-    struct ph_account_states *states = ph_accounts_states(run->admin->accounts);
-    const struct ph_bytes key = ph_identity_latest(states, run->user, run->arena);
-    const char *owner = ph_arena_printf(run->arena, "u:%s", ph_arena_strdup(run->arena, key));
-    if ((run->event & PH_ACCOUNT_REUSE) != 0) {
-        const struct ph_bytes next = ph_term_account(run->admin->accounts, run->user, run->arena);
-        PH_TRY(ph_authors_forget(run->admin->accounts, next, run->err));
-    }
-    return ph_identity_was_removed(states, key, run->arena)
-               ? ph_authors_forget(run->admin->accounts, ph_bytes_str(owner), run->err)
-               : PH_OK;
+    return ph_authors_forget(run->admin->accounts, ph_term_account(run->user, run->arena), run->err);
 }
 
 /* ---- Role ---- */
@@ -154,9 +142,9 @@ static int list_role(struct ph_kind_run *run)
 
 static int remove_role(struct ph_kind_run *run)
 {
-    struct ph_role role;
     PH_TRY(ph_account_learn_changes(run->admin, run->err));
-    return ph_role_get(run->admin->accounts, run->user, run->arena, &role)
+    return ph_account_state_get(ph_accounts_states(run->admin->accounts), PH_RULE_ADMINISTRATOR,
+                                run->user.text, NULL, NULL)
                ? ph_role_set(run->admin->accounts, run->user, NULL, run->err)
                : PH_OK;
 }
@@ -171,10 +159,7 @@ static int list_second_factor(struct ph_kind_run *run)
 
 static int remove_second_factor(struct ph_kind_run *run)
 {
-    PH_TRY(ph_second_factor_purge(run->admin->accounts, run->user, run->err));
-    return (run->event & PH_ACCOUNT_REUSE) == 0
-               ? PH_OK
-               : ph_second_factor_set(run->admin->accounts, run->user, PH_SECOND_FACTOR_NONE, run->err);
+    return ph_second_factor_purge(run->admin->accounts, run->user, run->err);
 }
 
 /* The secret is a credential, and is not restored. The factor stays on without it, so the password alone opens nothing. */
@@ -209,11 +194,6 @@ static int remove_tokens(struct ph_kind_run *run)
     return ph_token_forget_user(run->admin->db, run->user, &run->plan, run->err);
 }
 
-static int move_tokens(struct ph_kind_run *run)
-{
-    return ph_user_tokens_move(run->admin->db, run->user, run->to, &run->plan, run->err);
-}
-
 static int add_app_password(const struct ph_app_password_row *row, void *ctx)
 {
     return json_array_append_new(ctx, ph_op_string(row->name));
@@ -227,11 +207,6 @@ static int list_app_passwords(struct ph_kind_run *run)
 static int remove_app_passwords(struct ph_kind_run *run)
 {
     return ph_app_password_forget_user(run->admin->db, run->user, &run->plan, run->err);
-}
-
-static int move_app_passwords(struct ph_kind_run *run)
-{
-    return ph_app_password_rename_user(run->admin->db, run->user, run->to, &run->plan, run->err);
 }
 
 static struct ph_account_job job_of(const struct ph_kind_run *run)
@@ -272,7 +247,7 @@ static int list_support_grants(struct ph_kind_run *run)
 {
     for (const struct ph_support_grant *grant = ph_support_list(run->admin->accounts, run->user, run->arena);
          grant != NULL; grant = grant->next) {
-        json_t *item = ph_support_item(grant);
+        json_t *item = ph_support_item(run->admin->accounts, grant);
         json_object_del(item, "user");
         json_array_append_new(run->value, item);
     }
@@ -284,68 +259,77 @@ static int remove_support_grants(struct ph_kind_run *run)
     return ph_support_forget(run->admin->accounts, run->user, run->err);
 }
 
-static int move_directory_link(struct ph_kind_run *run)
-{
-    return ph_directory_note_name(run->admin->accounts, run->to, run->err);
-}
-
 /* ---- Mappings ---- */
+
+struct forwards {
+    struct ph_kind_run *run;
+    PH_ARRAY(struct ph_mapping) list;
+};
+
+static void forwards_fini(struct forwards *forwards)
+{
+    ph_array_fini(&forwards->list);
+}
 
 static int add_forward(const struct ph_mapping *mapping, void *ctx)
 {
-    return mapping->type == PH_MAPPING_FORWARD ? json_array_append_new(ctx, ph_op_string(mapping->target))
-                                               : PH_OK;
-}
-
-static int each_forward(struct ph_kind_run *run, json_t *targets)
-{
-    const struct ph_bytes address = ph_user_address(run->admin->accounts, run->user, run->arena);
-    return ph_bytes_find(address, '@') == address.len
-               ? PH_OK
-               : ph_mapping_list(run->admin->accounts, address, add_forward, targets, run->err);
-}
-
-static int list_forwards(struct ph_kind_run *run)
-{
-    return each_forward(run, run->value);
-}
-
-static int remove_forwards(struct ph_kind_run *run)
-{
-    json_auto_t *targets = json_array();
-    struct ph_mapping forward = {.source = ph_user_address(run->admin->accounts, run->user, run->arena),
-                                 .type = PH_MAPPING_FORWARD};
-    PH_TRY(each_forward(run, targets));
-    for (size_t i = 0; i < json_array_size(targets); i++) {
-        forward.target = ph_kind_text(json_array_get(targets, i));
-        PH_TRY(ph_withdrawn_note_mapping(run->admin, &forward, run->err));
-        PH_TRY(ph_reference_remove(run->admin->accounts, &forward, run->err));
+    struct forwards *forwards = ctx;
+    struct ph_arena *arena = forwards->run->arena;
+    if (mapping->type == PH_MAPPING_FORWARD) {
+        ph_array_push(&forwards->list,
+                      (struct ph_mapping){ph_arena_bytes(arena, mapping->source),
+                                          ph_arena_bytes(arena, mapping->target), mapping->type,
+                                          ph_id_copy(arena, mapping->source_id),
+                                          ph_id_copy(arena, mapping->target_id)});
     }
     return PH_OK;
 }
 
-/* This also moves the mappings that lead to the user. */
-static int move_mappings(struct ph_kind_run *run)
+/* The last address of an id that has ended may be another account's. ph_user_remove deletes the forwards of such an id. */
+static int read_forwards(struct forwards *forwards)
 {
-    return ph_user_move_mappings(run->admin->accounts, run->user, run->to, run->admin->subaddress_separator,
-                                 run->err);
+    const struct ph_kind_run *run = forwards->run;
+    const struct ph_bytes address = ph_user_address(run->admin->accounts, run->user, run->arena);
+    return ph_bytes_find(address, '@') == address.len || !ph_user_is_current(run->admin->accounts, run->user)
+               ? PH_OK
+               : ph_mapping_list(run->admin->accounts, address, add_forward, forwards, run->err);
+}
+
+static int list_forwards(struct ph_kind_run *run)
+{
+    PH_LOCAL(forwards_fini) struct forwards forwards = {.run = run};
+    PH_TRY(read_forwards(&forwards));
+    for (size_t i = 0; i < forwards.list.count; i++) {
+        json_array_append_new(run->value, ph_op_string(forwards.list.items[i].target));
+    }
+    return PH_OK;
+}
+
+static int remove_forwards(struct ph_kind_run *run)
+{
+    PH_LOCAL(forwards_fini) struct forwards forwards = {.run = run};
+    PH_TRY(read_forwards(&forwards));
+    for (size_t i = 0; i < forwards.list.count; i++) {
+        PH_TRY(ph_withdrawn_note_mapping(run->admin, &forwards.list.items[i], run->err));
+        PH_TRY(ph_reference_remove(run->admin->accounts, &forwards.list.items[i], run->err));
+    }
+    return PH_OK;
 }
 
 /* Only a change also finds the mappings that lead to a subaddress or through a domain alias, which may need a scan. */
 static int find_references(struct ph_kind_run *run)
 {
     const struct ph_admin *admin = run->admin;
-    const struct ph_bytes address = ph_user_address(admin->accounts, run->user, run->arena);
-    if (run->has_references) {
+    if (run->has_references || !ph_user_is_current(admin->accounts, run->user)) {
         return PH_OK;
     }
     run->has_references = true;
     if (run->event != PH_ACCOUNT_SHOW) {
-        return ph_references_find_all(admin->accounts, address, admin->subaddress_separator, run->arena,
+        return ph_references_find_all(admin->accounts, run->user, admin->subaddress_separator, run->arena,
                                       &run->references, run->err);
     }
-    PH_TRY(ph_references_find_exact(admin->accounts, address, run->arena, &run->references, run->err));
-    return ph_references_add_indirect(admin->accounts, address, run->arena, run->references, run->err);
+    PH_TRY(ph_references_find_exact(admin->accounts, run->user, run->arena, &run->references, run->err));
+    return ph_references_add_indirect(admin->accounts, run->user, run->arena, run->references, run->err);
 }
 
 static bool is_of_member(const struct ph_kind_run *run, const struct ph_mapping *mapping)
@@ -387,13 +371,12 @@ const struct ph_kind_steps ph_login_steps[] = {
     {PH_RULE_ADMINISTRATOR, list_role, remove_role},
     {PH_ACCOUNT_SECOND_FACTOR, list_second_factor, remove_second_factor, .restore = restore_second_factor},
     {PH_RECORD_LAST_LOGIN, list_last_login, remove_last_login},
-    {PH_RECORD_TOKENS, list_tokens, remove_tokens, move_tokens},
-    {PH_RECORD_APP_PASSWORDS, list_app_passwords, remove_app_passwords, move_app_passwords},
+    {PH_RECORD_TOKENS, list_tokens, remove_tokens},
+    {PH_RECORD_APP_PASSWORDS, list_app_passwords, remove_app_passwords},
     {PH_ACCOUNT_LINK, list_links, remove_links},
     {PH_RECORD_LINKS_MADE, list_links, remove_links},
     {PH_RULE_SUPPORT, list_support_grants, remove_support_grants},
-    {PH_RECORD_USER, .move = move_directory_link},
-    {PH_RECORD_FORWARDS, list_forwards, remove_forwards, move_mappings},
+    {PH_RECORD_FORWARDS, list_forwards, remove_forwards},
     {PH_RECORD_ALIASES, list_references, remove_references},
     {PH_RECORD_GROUPS, list_references, remove_references},
     {PH_RECORD_FORWARDED_BY, list_references, remove_references},

@@ -4,7 +4,6 @@
 #include "admin/account/account_items.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/core/operations-private.h"
-#include "base/array.h"
 #include "base/json.h"
 #include "base/local.h"
 #include "mailbox/acl/acl.h"
@@ -24,15 +23,9 @@
 
 /* ---- Mailboxes; `restore --user` copies their messages with admin/account/account_restore.h ---- */
 
-/* Late mail under a name that a rename gave up belongs to the renamed user. */
 static int remove_mailboxes(struct ph_kind_run *run)
 {
     static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
-    if ((run->event & PH_ACCOUNT_REUSE) != 0 &&
-        ph_account_state_get(ph_accounts_states(run->admin->accounts), PH_ACCOUNT_RENAMED, run->user, NULL,
-                             NULL)) {
-        return PH_OK;
-    }
     for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
         PH_TRY(ph_mailbox_delete_all(run->admin->mailboxes, &run->access,
                                      ph_hidden_user(run->user, suffixes[i], run->arena), run->err));
@@ -42,14 +35,8 @@ static int remove_mailboxes(struct ph_kind_run *run)
 
 static int list_holds(struct ph_kind_run *run)
 {
-    return ph_kind_put(run, ph_hold_items(run->admin->accounts, run->user, run->arena));
-}
-
-/* The account's own holds go by its key. Those of its domain are copied if it leaves the domain. */
-static int move_holds(struct ph_kind_run *run)
-{
-    PH_TRY(ph_account_learn_changes(run->admin, run->err));
-    return ph_holds_follow_rename(run->admin->accounts, run->user, run->to, run->err);
+    return ph_kind_put(
+        run, ph_hold_items(run->admin->accounts, ph_holds_of(run->admin->accounts, run->user, run->arena)));
 }
 
 static int remove_subscriptions(struct ph_kind_run *run)
@@ -105,7 +92,8 @@ static int add_received(const struct ph_mailbox *mailbox, void *ctx)
 {
     const struct received *received = ctx;
     const struct ph_share *share = ph_shares_find_id(received->shares, &mailbox->id);
-    add_share(received->run, "owner", mailbox->user, mailbox->name, share == NULL ? 0 : share->rights);
+    add_share(received->run, "owner", ph_user_name(received->run->admin->accounts, mailbox->user),
+              mailbox->name, share == NULL ? 0 : share->rights);
     return PH_OK;
 }
 
@@ -144,7 +132,7 @@ static int list_quota(struct ph_kind_run *run)
 {
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
-    const int result = ph_store_quota_limits_get(run->admin->db, run->user, limits, run->err);
+    const int result = ph_quota_read_limits(run->admin->mailboxes, run->user, limits, run->err);
     (void)ph_kind_put(run, json_object());
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (own->is_set[type]) {
@@ -163,7 +151,7 @@ static int restore_quota(struct ph_kind_run *run, const json_t *value)
         const json_t *limit = json_object_get(value, limit_names[type]);
         const uint64_t max =
             json_is_integer(limit) ? (uint64_t)json_integer_value(limit) : PH_QUOTA_UNLIMITED;
-        PH_TRY(ph_quota_set(run->admin->mailboxes, &run->access, PH_QUOTA_USER, run->user, type,
+        PH_TRY(ph_quota_set(run->admin->mailboxes, &run->access, PH_QUOTA_USER, run->user.text, type,
                             limit == NULL ? NULL : &max, run->err));
     }
     return PH_OK;
@@ -216,8 +204,9 @@ static void add_filing(const struct ph_sieve_mailbox_name *name, void *ctx)
         ph_other_users_stored(name->text, ph_mailboxes_separator(run->admin->mailboxes), run->arena);
     struct ph_bytes owner = {0};
     struct ph_bytes mailbox = {0};
-    ph_other_users_parse(run->user, stored, run->arena, &owner, &mailbox);
-    const bool is_own = ph_bytes_eq(owner, run->user);
+    const struct ph_bytes address = ph_user_name(run->admin->accounts, run->user);
+    ph_other_users_parse(address, stored, run->arena, &owner, &mailbox);
+    const bool is_own = ph_bytes_eq(owner, address);
     if (name->is_target && (!is_own || (name->has_variables && found->has_shares))) {
         json_array_append_new(
             found->list, json_pack("{s:o, s:o, s:o, s:b}", "to", ph_op_string(is_own ? name->text : owner),
@@ -391,57 +380,21 @@ static int remove_submissions(struct ph_kind_run *run)
     return PH_OK;
 }
 
-struct events {
-    struct ph_arena *arena;
-    PH_ARRAY(struct ph_submission_event) list;
-};
-
-static bool add_event(const struct ph_submission_event *event, void *ctx)
-{
-    struct events *events = ctx;
-    struct ph_submission_event copy = *event;
-    copy.data = ph_arena_bytes(events->arena, event->data);
-    ph_array_push(&events->list, copy);
-    return true;
-}
-
-static int move_submissions(struct ph_kind_run *run)
-{
-    enum { EVENTS_PER_PLAN = 16 };
-    struct ph_db *db = run->admin->db;
-    const struct ph_uuid oldest = ph_uuid_first_of_us(ph_real_us(run->admin->clock) -
-                                                      (UINT64_C(86400000000) * PH_SUBMISSION_KEPT_DAYS));
-    struct events events = {.arena = run->arena};
-    struct ph_plan plan;
-    int result = ph_store_submission_events(db, run->user, NULL, &oldest, add_event, &events, run->err);
-    for (size_t i = 0; result == PH_OK && i < events.list.count;) {
-        ph_plan_init(&plan, run->arena);
-        for (const size_t end = i + EVENTS_PER_PLAN; i < end && i < events.list.count; i++) {
-            ph_store_submission_add(db, &plan, run->to, &events.list.items[i]);
-        }
-        result = ph_db_apply(db, &plan, run->err);
-    }
-    const bool has_moved = result == PH_OK && events.list.count > 0;
-    ph_array_fini(&events.list);
-    return has_moved ? remove_submissions(run) : result;
-}
-
 const struct ph_kind_steps ph_mail_steps[] = {
-    {PH_RECORD_MAILBOXES, .remove = remove_mailboxes, .move_mail = ph_user_move_mailboxes},
-    {PH_RULE_HOLD, list_holds, .move = move_holds},
-    {PH_RECORD_USES, .move_mail = ph_uses_move_user},
-    {PH_RECORD_METADATA, .remove = remove_metadata, .move_mail = ph_metadata_move_user},
+    {PH_RECORD_MAILBOXES, .remove = remove_mailboxes},
+    {PH_RULE_HOLD, list_holds},
+    {PH_RECORD_METADATA, .remove = remove_metadata},
     {PH_RECORD_SHARES, list_shares},
-    {PH_RECORD_ACCESS_TO, list_received, remove_received, .move_mail = ph_shares_move_user},
-    {PH_RECORD_SUBSCRIPTIONS, .remove = remove_subscriptions, .move_mail = ph_subscriptions_move_user},
-    {PH_RECORD_QUOTA, list_quota, remove_quota, .move_mail = ph_quota_move_user, .restore = restore_quota},
-    {PH_RECORD_VACATION, list_vacation, remove_vacation, .move_mail = ph_vacation_move_user},
+    {PH_RECORD_ACCESS_TO, list_received, remove_received},
+    {PH_RECORD_SUBSCRIPTIONS, .remove = remove_subscriptions},
+    {PH_RECORD_QUOTA, list_quota, remove_quota, .restore = restore_quota},
+    {PH_RECORD_VACATION, list_vacation, remove_vacation},
     {PH_RECORD_REDIRECTS, list_redirects, stop_scripts},
     {PH_RECORD_FILINGS, list_redirects, stop_scripts},
     {PH_RECORD_IDENTITIES, list_identities, clear_identities},
     {PH_RECORD_AUTO_REPLIES, list_auto_replies, stop_auto_replies},
     {PH_RECORD_SCRIPTS, .remove = remove_scripts},
-    {PH_RECORD_PUSH, list_devices, remove_devices, .move_mail = ph_devices_move_user},
-    {PH_RECORD_SUBMISSIONS, .remove = remove_submissions, .move = move_submissions},
+    {PH_RECORD_PUSH, list_devices, remove_devices},
+    {PH_RECORD_SUBMISSIONS, .remove = remove_submissions},
     {0},
 };

@@ -3,7 +3,6 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
-#include "account/identity.h"
 #include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/account/rule_cleanup.h"
@@ -22,22 +21,23 @@ static struct selection selection_of(const struct ph_kind_run *run)
     return (struct selection){{run->admin, run->arena, run->err},
                               ph_rule_type_of((enum ph_account_state)run->member.kind->id),
                               (enum ph_rule_part)run->member.part,
-                              ph_term_account(run->admin->accounts, run->user, run->arena)};
+                              ph_term_account(run->user, run->arena)};
 }
 
-/* A route has the user's address as its subject, and so has a grant that is older than the user.
- * Those may have been prepared for the next holder. */
+/* The subject of a route is a HOLDER, and so is that of a grant that is older than the user. */
 static struct ph_rule *find_rules(const struct ph_kind_run *run, const struct selection *s)
 {
-    const struct ph_bytes address = ph_user_address(run->admin->accounts, run->user, run->arena);
+    struct ph_accounts *accounts = run->admin->accounts;
+    /* In a keyspace shared with James, a user without a domain has the rules of their address. */
+    const struct ph_id holder = ph_term_domain(ph_user_name(accounts, run->user)).len > 0
+                                    ? run->user
+                                    : ph_user_id(accounts, ph_user_address(accounts, run->user, run->arena));
     struct ph_rule *first = ph_rules_with(&s->job, s->type->kind, s->part, s->account);
     struct ph_rule **end = &first;
     while (*end != NULL) {
         end = &(*end)->next;
     }
-    if (ph_term_domain(address).len > 0 && (run->event & PH_ACCOUNT_REUSE) == 0) {
-        *end = ph_rules_with(&s->job, s->type->kind, s->part, address);
-    }
+    *end = ph_rules_with(&s->job, s->type->kind, s->part, ph_term_holder(holder, run->arena));
     return first;
 }
 
@@ -61,15 +61,7 @@ static int list_rules(struct ph_kind_run *run)
 
 static int remove_rules(struct ph_kind_run *run)
 {
-    struct ph_account_states *states = ph_accounts_states(run->admin->accounts);
-    const struct ph_bytes former = ph_identity_latest(states, run->user, run->arena);
-    struct selection s = selection_of(run);
-    PH_TRY(ph_rules_drop(&s.job, s.type->kind, s.part, find_rules(run, &s)));
-    if ((run->event & PH_ACCOUNT_REUSE) == 0 || !ph_identity_was_removed(states, former, run->arena)) {
-        return PH_OK;
-    }
-    /* A late rule for the removed account would be listed under the name. */
-    s.account = ph_bytes_str(ph_arena_printf(run->arena, "u:%s", ph_arena_strdup(run->arena, former)));
+    const struct selection s = selection_of(run);
     return ph_rules_drop(&s.job, s.type->kind, s.part, find_rules(run, &s));
 }
 
@@ -85,20 +77,21 @@ static int restore_rule(const struct selection *s, const json_t *item)
     struct ph_accounts *accounts = s->job.admin->accounts;
     struct ph_rule rule = {s->account, s->account, PH_BYTES(PH_RULE_YES),
                            .author = ph_author_parse(ph_kind_text(json_object_get(item, "author")))};
-    struct ph_former_holders former;
+
     PH_TRY(ph_rule_parse(&s->job, &s->type->fields[other], member(s, item, other),
                          is_subject ? &rule.key : &rule.subject));
     if (s->type->parse_value != NULL) {
         PH_TRY(s->type->parse_value(&s->job, member(s, item, PH_RULE_VALUE), &rule));
     }
     /* The backup has only the name of a journal, which must not lead to another person. */
-    ph_identity_former(ph_accounts_states(accounts), ph_rule_name_of(&s->job, rule.value), s->job.arena,
-                       &former);
-    if (former.count > 0) {
+    const struct ph_bytes journal = ph_rule_name_of(&s->job, rule.value);
+    const struct ph_bytes base =
+        ph_policy_base_address(journal, s->job.admin->subaddress_separator, s->job.arena);
+    if (ph_name_held_since_us(accounts, journal) > 0 || ph_name_held_since_us(accounts, base) > 0) {
         return ph_fail(s->job.err, PH_EDENIED, "the address has had another holder");
     }
     const struct ph_bytes own = ph_domain_of(ph_rule_name_of(&s->job, s->account));
-    const struct ph_bytes named = ph_domain_of(ph_rule_name_of(&s->job, rule.value));
+    const struct ph_bytes named = ph_domain_of(journal);
     if (named.len > 0 && !ph_domains_have_same_customer(accounts, own, named) &&
         (ph_domain_tenure_start_us(accounts, named) > 0 ||
          (ph_domain_tenure_start_us(accounts, own) > 0 && ph_domain_check(accounts, named, NULL) == PH_OK))) {
@@ -128,16 +121,4 @@ static int restore_rules(struct ph_kind_run *run, const json_t *items)
     return result;
 }
 
-/* For a rule whose subject is an address. The old address keeps its rule, as it keeps its mail. */
-static int copy_rules(struct ph_kind_run *run)
-{
-    const struct selection s = selection_of(run);
-    for (struct ph_rule *rule = ph_rules_with(&s.job, s.type->kind, PH_RULE_SUBJECT, run->user); rule != NULL;
-         rule = rule->next) {
-        rule->subject = run->to;
-        PH_TRY(ph_rule_set(run->admin->accounts, s.type->kind, rule, run->err));
-    }
-    return PH_OK;
-}
-
-const struct ph_kind_steps ph_rule_steps = {0, list_rules, remove_rules, copy_rules, NULL, restore_rules};
+const struct ph_kind_steps ph_rule_steps = {0, list_rules, remove_rules, restore_rules};

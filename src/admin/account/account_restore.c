@@ -61,8 +61,7 @@ int ph_account_restore_login(const struct ph_account_restore *restore, const str
     ph_arena_init(&arena, 0);
     ph_spool_init(&content, restore->spool_directory, PH_USER_RECORD_MAX, PH_USER_RECORD_MAX);
     ph_user_record_put(row, &record);
-    const struct ph_account_job job = {
-        .admin = backup, .user = ph_bytes_str(restore->backup_user), .arena = &arena, .err = err};
+    const struct ph_account_job job = {.admin = backup, .user = row->id, .arena = &arena, .err = err};
     int result = ph_spool_write(&content, ph_buf_view(&record), err);
     result = result == PH_OK ? ph_account_show(&job, settings) : result;
     if (result == PH_OK) {

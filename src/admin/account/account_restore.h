@@ -23,7 +23,7 @@ struct ph_account_restore_counts {
 
 struct ph_account_restore {
     const char *user;
-    const char *backup_user; /* the name in the backup */
+    const char *backup_user; /* the address in the backup */
     const char *mailbox;     /* restores only this one; NULL: all */
     bool is_dry;
     bool is_user_missing; /* in a dry run: the live store has no such user */
@@ -40,7 +40,7 @@ struct ph_account_restore {
 int ph_account_restore(const struct ph_account_restore *restore, struct ph_error *err) PH_MUST_USE;
 
 /* Adds ROW's user from the store BACKUP to the live store as restore->user, with the password and the settings, unless it exists. KEY is
- * its identity, or empty. SETTINGS gets those of ph_account_show, and *OUT_ANSWER the result of "import user". */
+ * the text of the id that it gets, or empty. SETTINGS gets those of ph_account_show, and *OUT_ANSWER the result of "import user". */
 struct ph_user_row;
 int ph_account_restore_login(const struct ph_account_restore *restore, const struct ph_admin *backup,
                              const struct ph_user_row *row, const char *key, json_t *settings,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Every rule holds for both names while the users and addresses move, so neither the rename nor an interruption opens a gap.
+ * A user, a group or an alias keeps its id, so nothing changes that refers to one.
  * The old domain keeps the rules that it owns as a whole, because it still receives mail and can get users again.
  */
 #include "admin/account/domain_move.h"
@@ -9,16 +10,24 @@
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "account/holds.h"
-#include "account/user_move.h"
+#include "account/listing.h"
+#include "account/mapping/holders.h"
 #include "admin/account/account_data.h"
+#include "base/array.h"
 #include "base/local.h"
-#include "mailbox/acl/group_rights.h"
-#include "mailbox/user/move.h"
+#include "mailbox/owner.h"
 #include "mailbox/user/quota.h"
 
 static struct ph_bytes term_of(struct ph_bytes domain, struct ph_arena *arena)
 {
     return ph_address_join(PH_BYTES(""), domain, arena);
+}
+
+/* Returns ADDRESS, which may be "@domain", with DOMAIN in place of its own. */
+static struct ph_bytes in_domain(struct ph_bytes address, struct ph_bytes domain, struct ph_arena *arena)
+{
+    return ph_address_join(ph_bytes_first(address, address.len - ph_domain_of(address).len - 1), domain,
+                           arena);
 }
 
 /* ---- The record of an unfinished rename ---- */
@@ -132,25 +141,32 @@ static int store(const struct ph_rule_job *job, const struct ph_record_kind *kin
                                 state->value, job->err);
 }
 
-/* Replaces the old domain in *TERM. The key of an account never changes, and a group of the directory keeps its address. */
-static int translate(const struct ph_domain_move *move, struct ph_bytes *term)
+/* Replaces the old domain in *TERM. A HOLDER that is still there at the end had no user and no mapping, and was not renamed: it may
+ * have only a route. An address of the directory stays. */
+static int translate(const struct ph_domain_move *move, bool is_last, struct ph_bytes *term)
 {
     const struct ph_rule_job *job = &move->job;
-    if (ph_bytes_starts(*term, PH_BYTES("u:")) || !ph_bytes_eq(ph_domain_of(*term), move->from)) {
+    struct ph_accounts *accounts = job->admin->accounts;
+    if (ph_bytes_eq(*term, term_of(move->from, job->arena))) {
+        *term = term_of(move->to, job->arena);
         return PH_OK;
     }
-    const struct ph_bytes address = ph_term_name(job->admin->accounts, *term, job->arena);
+    const struct ph_bytes address =
+        is_last && ph_term_is_holder(*term) ? ph_term_name(accounts, *term, job->arena) : PH_BYTES("");
     struct ph_bytes members = {0};
-    if (address.ptr[0] != '@') {
-        PH_TRY(ph_directory_targets(job->admin->accounts, address, job->arena, &members, job->err));
+    if (!ph_bytes_eq(ph_domain_of(address), move->from)) {
+        return PH_OK;
     }
-    if (members.len == 0) {
-        *term = ph_address_join(ph_bytes_first(*term, term->len - move->from.len - 1), move->to, job->arena);
+    PH_TRY(ph_directory_targets(accounts, address, job->arena, &members, job->err));
+    if (members.len > 0) {
+        return PH_OK;
     }
-    return PH_OK;
+    const struct ph_bytes moved = in_domain(address, move->to, job->arena);
+    *term = ph_term_holder(ph_user_id(accounts, moved), job->arena);
+    return ph_address_attach_to_user(accounts, moved, job->err);
 }
 
-/* Reports whether PART of STATE can name something of a local domain. A state of a user's name moves with the user. */
+/* Reports whether PART of STATE can name something of a local domain. The table of addresses does not move. */
 static bool is_local(const struct ph_record_kind *kind, const struct ph_rule *state, enum ph_rule_part part)
 {
     if (kind->is_rule) {
@@ -161,38 +177,29 @@ static bool is_local(const struct ph_record_kind *kind, const struct ph_rule *st
            (kind->owner != PH_OWNER_NAME || ph_bytes_starts(state->subject, PH_BYTES("@")));
 }
 
-/* As after `user rename`, an old address keeps its route. */
+/* An address that is not renamed keeps its route. */
 static bool stays(const struct ph_domain_move *move, const struct ph_record_kind *kind,
                   const struct ph_rule *state)
 {
     const enum ph_account_state id = (enum ph_account_state)kind->id;
-    return ph_bytes_eq(ph_rule_owner(id, state), term_of(move->from, move->job.arena)) ||
-           (kind->is_rule &&
-            (ph_rule_type_of(id)->fields[PH_RULE_SUBJECT].events & PH_ACCOUNT_RENAME_FIRST) != 0);
+    return ph_bytes_eq(ph_rule_owner(id, state), term_of(move->from, move->job.arena)) || id == PH_RULE_ROUTE;
 }
 
-/* A value, such as a journal's address, changes only in the last pass, when the new address exists. */
 static int move_state(const struct ph_domain_move *move, const struct ph_record_kind *kind,
                       struct ph_rule old, bool is_last)
 {
     struct ph_rule moved = old;
     struct ph_bytes *const terms[PH_RULE_PARTS] = {&moved.subject, &moved.key, &moved.value};
-    for (unsigned part = 0; part < (is_last ? PH_RULE_PARTS : PH_RULE_VALUE); part++) {
-        PH_TRY(is_local(kind, &old, part) ? translate(move, terms[part]) : PH_OK);
+    for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+        PH_TRY(is_local(kind, &old, part) ? translate(move, is_last, terms[part]) : PH_OK);
     }
     const bool has_new_name = !ph_bytes_eq(moved.subject, old.subject) || !ph_bytes_eq(moved.key, old.key);
     if (!has_new_name && ph_bytes_eq(moved.value, old.value)) {
         return PH_OK;
     }
     PH_TRY(store(&move->job, kind, &moved));
-    if (!has_new_name) {
+    if (!has_new_name || !is_last) {
         return PH_OK;
-    }
-    if (!is_last) {
-        /* A user who has moved can still post to a group that has not. */
-        const bool has_both = !ph_bytes_eq(moved.subject, old.subject) && !ph_bytes_eq(moved.key, old.key);
-        moved.subject = old.subject;
-        return has_both ? store(&move->job, kind, &moved) : PH_OK;
     }
     const struct ph_bytes value = stays(move, kind, &old) ? moved.value : PH_BYTES("");
     const bool is_changed = !ph_bytes_eq(value, old.value);
@@ -228,7 +235,7 @@ static int copy_quota(const struct ph_domain_move *move)
     const struct ph_access access = {.is_administrator = true};
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     const struct ph_quota_limits *own = &limits[PH_QUOTA_DOMAIN];
-    PH_TRY(ph_store_quota_limits_get(job->admin->db, term_of(move->from, job->arena), limits, job->err));
+    PH_TRY(ph_store_quota_limits_get(job->admin->db, PH_NO_ID, move->from, limits, job->err));
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (own->is_set[type]) {
             PH_TRY(ph_quota_set(job->admin->mailboxes, &access, PH_QUOTA_DOMAIN, move->to, type,
@@ -242,8 +249,8 @@ static int copy_quota(const struct ph_domain_move *move)
 static int move_hold_origins(const struct ph_domain_move *move)
 {
     const struct ph_rule_job *job = &move->job;
-    for (struct ph_legal_hold *hold = ph_holds_of(job->admin->accounts, PH_BYTES(""), job->arena);
-         hold != NULL; hold = hold->next) {
+    for (struct ph_legal_hold *hold = ph_holds_of(job->admin->accounts, PH_NO_ID, job->arena); hold != NULL;
+         hold = hold->next) {
         if (ph_bytes_eq(hold->origin, move->from)) {
             hold->origin = move->to;
             PH_TRY(ph_hold_add(job->admin->accounts, hold, job->err));
@@ -252,32 +259,147 @@ static int move_hold_origins(const struct ph_domain_move *move)
     return PH_OK;
 }
 
-static struct ph_bytes identifier_of(struct ph_bytes group, struct ph_arena *arena)
+/* ---- Mappings ---- */
+
+struct mappings {
+    struct ph_arena *arena;
+    PH_ARRAY(struct ph_mapping) list;
+};
+
+static void mappings_fini(struct mappings *mappings)
 {
-    return ph_bytes_str(ph_arena_printf(arena, PH_ACL_GROUP "%s", ph_arena_strdup(arena, group)));
+    ph_array_fini(&mappings->list);
 }
 
-/* Every server must know the new group before an entry names it, or its negative rights would lapse. */
-static int move_group_rights(const struct ph_domain_move *move, bool moves_entries)
+static int keep_mapping(const struct ph_mapping *mapping, void *ctx)
+{
+    struct mappings *mappings = ctx;
+    const struct ph_mapping copy = {ph_arena_bytes(mappings->arena, mapping->source),
+                                    ph_arena_bytes(mappings->arena, mapping->target), mapping->type,
+                                    ph_id_copy(mappings->arena, mapping->source_id)};
+    if (mapping->type != PH_MAPPING_FORWARD) {
+        ph_array_push(&mappings->list, copy);
+    }
+    return PH_OK;
+}
+
+/* Reads the aliases and groups that match SEARCH. */
+static int read_mappings(const struct ph_domain_move *move, struct ph_mapping_search search,
+                         struct mappings *mappings)
+{
+    mappings->arena = move->job.arena;
+    return ph_mapping_search(move->job.admin->accounts, &search, keep_mapping, mappings, move->job.err);
+}
+
+/* Reports whether MAPPING is an alias to the same name in DOMAIN. */
+static bool leads_to(const struct ph_domain_move *move, const struct ph_mapping *mapping,
+                     struct ph_bytes domain)
+{
+    return mapping->type == PH_MAPPING_ALIAS &&
+           ph_bytes_eq(mapping->target, in_domain(mapping->source, domain, move->job.arena));
+}
+
+int ph_domain_move_check(const struct ph_domain_move *move, size_t *out_count)
 {
     const struct ph_rule_job *job = &move->job;
-    struct ph_mailboxes *mailboxes = job->admin->mailboxes;
-    int result = PH_OK;
-    for (const struct ph_membership *item = ph_granted_groups(mailboxes, job->arena);
-         result == PH_OK && item != NULL; item = item->next) {
-        struct ph_bytes group = item->group;
-        result = translate(move, &group);
-        if (result != PH_OK || ph_bytes_eq(group, item->group)) {
+    PH_LOCAL(mappings_fini) struct mappings old = {0};
+    PH_LOCAL(mappings_fini) struct mappings present = {0};
+    json_auto_t *moving = json_object();
+    PH_TRY(read_mappings(move, (struct ph_mapping_search){.from_domain = move->from}, &old));
+    PH_TRY(read_mappings(move, (struct ph_mapping_search){.from_domain = move->to}, &present));
+    *out_count = 0;
+    for (size_t i = 0; i < old.list.count; i++) {
+        if (!leads_to(move, &old.list.items[i], move->to)) {
+            json_object_set_new_nocheck(moving, ph_arena_strdup(job->arena, old.list.items[i].source),
+                                        json_true());
+            ++*out_count;
+        }
+    }
+    for (size_t i = 0; i < present.list.count; i++) {
+        const struct ph_mapping *mapping = &present.list.items[i];
+        const struct ph_bytes address = in_domain(mapping->source, move->from, job->arena);
+        if (leads_to(move, mapping, move->from)) {
             continue;
         }
-        if (moves_entries) {
-            result = ph_shares_move_user(mailboxes, identifier_of(item->group, job->arena),
-                                         identifier_of(group, job->arena), job->err);
+        const int result =
+            json_object_getn(moving, (const char *)address.ptr, address.len) != NULL
+                ? PH_OK
+                : ph_user_check(job->admin->accounts, ph_user_id(job->admin->accounts, address), job->err);
+        if (result != PH_ENOTFOUND) {
+            PH_TRY(result);
+            return ph_fail(job->err, PH_ECONFLICT,
+                           "%.150s is a group or an alias of another address: remove that first",
+                           ph_arena_strdup(job->arena, mapping->source));
         }
-        result = result == PH_OK ? ph_granted_group_add(mailboxes, group, job->err) : result;
     }
-    ph_mailboxes_forget_all(mailboxes);
-    return result;
+    return PH_OK;
+}
+
+static int remove_mapping(const struct ph_domain_move *move, const struct ph_mapping *mapping)
+{
+    const int result = ph_mapping_remove(move->job.admin->accounts, mapping, move->job.err);
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+/* A catch-all or a domain alias has no id. The new domain gets it, and the old domain becomes an alias of the new one. */
+static int move_catch_all(const struct ph_domain_move *move, const struct ph_mapping *mapping)
+{
+    struct ph_accounts *accounts = move->job.admin->accounts;
+    const struct ph_bytes to = term_of(move->to, move->job.arena);
+    const struct ph_bytes target = ph_bytes_eq(mapping->target, mapping->source) ? to : mapping->target;
+    PH_TRY(
+        ph_bytes_eq(target, to)
+            ? PH_OK
+            : ph_mapping_store(accounts, &(struct ph_mapping){to, target, PH_MAPPING_ALIAS}, move->job.err));
+    PH_TRY(ph_mapping_store(accounts, &(struct ph_mapping){mapping->source, to, PH_MAPPING_ALIAS},
+                            move->job.err));
+    return remove_mapping(move, mapping);
+}
+
+/* The catch-all comes last, and its targets are read again, because they may be among the renamed. */
+static int move_addresses(const struct ph_domain_move *move)
+{
+    const struct ph_rule_job *job = &move->job;
+    struct ph_accounts *accounts = job->admin->accounts;
+    PH_LOCAL(mappings_fini) struct mappings old = {0};
+    PH_TRY(read_mappings(move, (struct ph_mapping_search){.from_domain = move->from}, &old));
+    for (size_t i = 0; i < old.list.count; i++) {
+        const struct ph_mapping *mapping = &old.list.items[i];
+        if (mapping->source.ptr[0] != '@' && !leads_to(move, mapping, move->to)) {
+            PH_TRY(ph_mappings_rename(accounts, mapping->source_id,
+                                      in_domain(mapping->source, move->to, job->arena), true, job->err));
+        }
+    }
+    old.list.count = 0;
+    PH_TRY(ph_mapping_list(accounts, term_of(move->from, job->arena), keep_mapping, &old, job->err));
+    for (size_t i = 0; i < old.list.count; i++) {
+        PH_TRY(leads_to(move, &old.list.items[i], move->to) ? PH_OK
+                                                            : move_catch_all(move, &old.list.items[i]));
+    }
+    return PH_OK;
+}
+
+/* The aliases of the old domain become aliases of the new one. */
+static int redirect_domain_aliases(const struct ph_domain_move *move)
+{
+    const struct ph_rule_job *job = &move->job;
+    const struct ph_bytes from = term_of(move->from, job->arena);
+    const struct ph_bytes to = term_of(move->to, job->arena);
+
+    PH_LOCAL(mappings_fini) struct mappings inbound = {0};
+    PH_TRY(read_mappings(move, (struct ph_mapping_search){.to = from}, &inbound));
+    for (size_t i = 0; i < inbound.list.count; i++) {
+        const struct ph_mapping *mapping = &inbound.list.items[i];
+        if (mapping->type != PH_MAPPING_ALIAS || !ph_bytes_eq(mapping->target, from)) {
+            continue;
+        }
+        PH_TRY(ph_bytes_eq(mapping->source, to)
+                   ? PH_OK
+                   : ph_mapping_store(job->admin->accounts,
+                                      &(struct ph_mapping){mapping->source, to, PH_MAPPING_ALIAS}, job->err));
+        PH_TRY(remove_mapping(move, mapping));
+    }
+    return PH_OK;
 }
 
 /* ---- The steps ---- */
@@ -308,12 +430,10 @@ static int note_rename(const struct ph_domain_move *move, const struct ph_domain
 int ph_domain_move_finish(const struct ph_domain_move *move, const struct ph_domain_rename *original)
 {
     const struct ph_rule_job *job = &move->job;
-    int result = ph_domain_copy_mappings(job->admin->accounts, move->from, move->to, job->err);
-    result = await_servers(move, result == PH_OK ? move_group_rights(move, false) : result);
-    result = result == PH_OK ? move_group_rights(move, true) : result;
-    result = result == PH_OK ? ph_domain_switch_mappings(job->admin->accounts, move->from, move->to, job->err)
-                             : result;
-    PH_TRY(await_servers(move, result == PH_OK ? move_hold_origins(move) : result));
+    PH_TRY(move_addresses(move));
+    PH_TRY(redirect_domain_aliases(move));
+    ph_mailboxes_forget_all(job->admin->mailboxes);
+    PH_TRY(await_servers(move, move_hold_origins(move)));
     PH_TRY(move_states(move, true));
     PH_TRY(note_rename(move, original));
     return ph_domain_move_forget(job->admin->accounts, move->from, job->err);

@@ -27,11 +27,14 @@ int ph_domain_check_not_moving(struct ph_accounts *accounts, struct ph_bytes dom
 int ph_domain_move_forget(struct ph_accounts *accounts, struct ph_bytes domain,
                           struct ph_error *err) PH_MUST_USE;
 
+/* Returns PH_ECONFLICT if an address is in both domains, and neither is only an alias of the other. *OUT_COUNT is the number of the
+ * mappings of FROM that have yet to move. */
+int ph_domain_move_check(const struct ph_domain_move *move, size_t *out_count) PH_MUST_USE;
 /* Records the rename as unfinished. */
 int ph_domain_move_begin(const struct ph_domain_move *move) PH_MUST_USE;
 /* Before the users move: gives TO the rules, holds and quota of FROM, and waits until every server has them. */
 int ph_domain_move_prepare(const struct ph_domain_move *move) PH_MUST_USE;
-/* After the users have moved: moves the other addresses and their rights, and ends the rules that name the old ones.
+/* After the users have moved: renames the groups and aliases, and ends the rules that name the old domain.
  * It records the rename. A restore that repeats one passes the ORIGINAL record; otherwise that is NULL. */
 int ph_domain_move_finish(const struct ph_domain_move *move,
                           const struct ph_domain_rename *original) PH_MUST_USE;

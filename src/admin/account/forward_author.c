@@ -12,9 +12,10 @@ static bool describe(struct ph_accounts *accounts, const struct ph_mapping *mapp
         ph_mapping_canonical(mapping, arena, &forward, NULL) != PH_OK) {
         return false;
     }
-    *out = (struct ph_authored){
-        ph_term_account(accounts, forward.source, arena), ph_record_kind(PH_RECORD_FORWARDS)->name,
-        ph_term_account(accounts, forward.target, arena), PH_BYTES(PH_RULE_YES), PH_AUTHOR_SITE};
+    *out = (struct ph_authored){ph_term_account(ph_user_id(accounts, forward.source), arena),
+                                ph_record_kind(PH_RECORD_FORWARDS)->name,
+                                ph_term_account(ph_user_id(accounts, forward.target), arena),
+                                PH_BYTES(PH_RULE_YES), PH_AUTHOR_SITE};
     return true;
 }
 

@@ -7,31 +7,47 @@
 #include "base/local.h"
 #include "mailbox/acl/group_rights.h"
 
-static void add_name(struct ph_bytes name, void *names)
+static void add_name(struct ph_bytes name, json_t *names)
 {
     json_object_setn_new(names, (const char *)name.ptr, name.len, json_true());
+}
+
+struct owners {
+    struct ph_accounts *accounts;
+    json_t *names;
+};
+
+static void add_owner(struct ph_id user, void *ctx)
+{
+    const struct owners *owners = ctx;
+    if (ph_user_is_current(owners->accounts, user)) {
+        add_name(ph_user_name(owners->accounts, user), owners->names);
+    }
 }
 
 static int visit(const struct ph_rule_job *job, const char *address, bool with_subaddresses,
                  json_t *addresses, json_t *owners)
 {
-    const struct ph_bytes group = ph_bytes_str(ph_arena_printf(job->arena, "g:%s", address));
+    const struct ph_id id = ph_user_id(job->admin->accounts, ph_bytes_str(address));
+    const struct ph_bytes group = ph_term_group(id, job->arena);
     for (const struct ph_rule *rule = ph_rules_with(job, PH_RULE_SEND_AS, PH_RULE_KEY, group); rule != NULL;
          rule = rule->next) {
-        add_name(ph_rule_name_of(job, rule->subject), owners);
+        if (!ph_rule_is_removed(job, rule->subject)) {
+            add_name(ph_rule_name_of(job, rule->subject), owners);
+        }
     }
     struct ph_reference *reference = NULL;
     PH_TRY(with_subaddresses
-               ? ph_references_find(job->admin->accounts, ph_bytes_str(address),
-                                    job->admin->subaddress_separator, job->arena, &reference, job->err)
-               : ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena, &reference,
-                                          job->err));
+               ? ph_references_find(job->admin->accounts, id, job->admin->subaddress_separator, job->arena,
+                                    &reference, job->err)
+               : ph_references_find_exact(job->admin->accounts, id, job->arena, &reference, job->err));
     for (; reference != NULL; reference = reference->next) {
         if (reference->mapping.type != PH_MAPPING_FORWARD) {
             add_name(reference->mapping.source, addresses);
         }
     }
-    return ph_granted_group_owners(job->admin->mailboxes, ph_bytes_str(address), add_name, owners, job->err);
+    return ph_granted_group_owners(job->admin->mailboxes, id, add_owner,
+                                   &(struct owners){job->admin->accounts, owners}, job->err);
 }
 
 int ph_group_reach(const struct ph_admin *admin, struct ph_bytes address, bool with_subaddresses,

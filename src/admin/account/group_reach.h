@@ -6,8 +6,8 @@
 #include "admin/core/operations.h"
 
 /*
- * Adds keys to two JSON objects. ADDRESSES gets ADDRESS, and the groups and aliases that lead to it. OWNERS gets the users and
- * addresses that have granted one of those a mailbox or send-as. Adds nothing if ADDRESS is not valid.
+ * Adds keys to two JSON objects. ADDRESSES gets ADDRESS, and the groups and aliases that lead to it. OWNERS gets the addresses
+ * that have granted one of those a mailbox or send-as. Adds nothing if ADDRESS is not valid.
  * WITH_SUBADDRESSES also follows the mappings that lead to a subaddress, which may need a scan.
  */
 int ph_group_reach(const struct ph_admin *admin, struct ph_bytes address, bool with_subaddresses,

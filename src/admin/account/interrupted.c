@@ -2,179 +2,166 @@
 #include "admin/account/interrupted.h"
 
 #include "account/address.h"
-#include "account/identity.h"
-#include "account/mapping/james_mappings.h"
 #include "account/unclaimed.h"
 #include "admin/account/name_claim.h"
-#include "admin/account/user_rename.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_import.h"
 #include "base/array.h"
 #include "base/local.h"
-#include "mailbox/user/move.h"
+#include "store/account/user.h"
 
 /* ---- A name that two people were given ---- */
 
-/* Gives the account KEY a suspended user without a password. The mailboxes follow its catalog. */
-static int set_aside(const struct ph_account_job *job, struct ph_bytes key)
+/* Suspends USER, removes their password, and gives them another name than NAME. */
+static int set_aside(const struct ph_account_job *job, struct ph_bytes name, struct ph_id user)
 {
     enum { LOCAL_BYTES_MAX = 40 };
     struct ph_accounts *accounts = job->admin->accounts;
-    struct ph_account_states *states = ph_accounts_states(accounts);
-    const struct ph_uuid id = ph_identity_id(key);
+    const struct ph_uuid id = ph_id_uuid(user);
     struct ph_bytes local;
     struct ph_bytes domain;
     struct ph_bytes plain;
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&id, text);
-    (void)ph_address_split(job->user, &local, &domain);
-    struct ph_user_row row = {.name = ph_bytes_str(ph_arena_printf(
-                                  job->arena, "%s-%.8s@%s",
-                                  local.len <= LOCAL_BYTES_MAX ? ph_arena_strdup(job->arena, local) : "user",
-                                  text, ph_arena_strdup(job->arena, domain)))};
-    int result = ph_store_user_check(job->admin->db, row.name, job->err);
-    if (result == PH_ENOTFOUND) {
-        struct ph_plan plan;
-        ph_plan_init(&plan, job->arena);
-        result = ph_identity_assign(states, job->user, key, job->err);
-        result = result == PH_OK ? ph_identity_rename(states, job->user, row.name, job->err) : result;
-        result = result == PH_OK
-                     ? ph_account_state_set(states, PH_ACCOUNT_SUSPENDED, row.name, PH_BYTES("1"), job->err)
-                     : result;
-        result = result == PH_OK
-                     ? ph_account_state_set(states, PH_ACCOUNT_CONTESTED, key, job->user, job->err)
-                     : result;
-        const struct ph_credential_text none = {.password = PH_BYTES(PH_FOREIGN_HASH_NONE)};
-        result = result == PH_OK ? ph_credential_parse(accounts, &none, job->arena, &row, &plain, job->err)
-                                 : result;
-        result = result == PH_OK ? ph_user_plan_add(accounts, &row, &plan, job->err) : result;
-        result = result == PH_OK ? ph_db_apply(job->admin->db, &plan, job->err) : result;
-        ph_user_added(accounts, row.name);
+    (void)ph_address_split(name, &local, &domain);
+    const char *aside = ph_arena_printf(
+        job->arena, "%s-%.8s@%s", local.len <= LOCAL_BYTES_MAX ? ph_arena_strdup(job->arena, local) : "user",
+        text, ph_arena_strdup(job->arena, domain));
+    const struct ph_state_change changes[] = {{PH_ACCOUNT_SUSPENDED, user.text, PH_BYTES("1")},
+                                              {PH_ACCOUNT_CONTESTED, user.text, name}};
+    const struct ph_credential_text none = {.password = PH_BYTES(PH_FOREIGN_HASH_NONE)};
+    struct ph_user_row row = {.id = user};
+    PH_TRY(ph_account_states_set(ph_accounts_states(accounts), changes, sizeof changes / sizeof changes[0],
+                                 job->err));
+    PH_TRY(ph_credential_parse(accounts, &none, job->arena, &row, &plain, job->err));
+    PH_TRY(ph_store_user_set_password(job->admin->db, &row, job->arena, job->err));
+    PH_TRY(ph_id_rename(accounts, user, ph_bytes_str(aside), PH_NO_ID, job->err));
+    ph_log_event(job->admin->log, PH_LOG_WARNING, "name-contested",
+                 "%s was given to two people; the mail of one is in the suspended account %s",
+                 ph_arena_strdup(job->arena, name), aside);
+    return PH_OK;
+}
+
+/* Finds the rivals that have a user in any datacenter. An addition that failed leaves none. */
+static int find_users(const struct ph_account_job *job, const struct ph_unclaimed *rivals, size_t count,
+                      struct ph_id *out_users, size_t *out_count)
+{
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    int result = PH_OK;
+    *out_count = 0;
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        struct ph_user_row row;
+        result = ph_store_user_get(job->admin->db, rivals[i].user, job->arena, &row, job->err);
+        out_users[*out_count] = rivals[i].user;
+        *out_count += result == PH_OK ? 1 : 0;
+        result = result == PH_ENOTFOUND ? PH_OK : result;
+        ph_user_added(job->admin->accounts, rivals[i].user);
     }
-    result = result == PH_OK ? ph_user_settle_mailboxes(job->admin->mailboxes, row.name, job->err) : result;
-    if (result == PH_OK) {
-        ph_log_event(job->admin->log, PH_LOG_WARNING, "name-contested",
-                     "%s was given to two people; the mail of one is in the suspended account %s",
-                     ph_arena_strdup(job->arena, job->user), ph_arena_strdup(job->arena, row.name));
-    }
+    (void)ph_db_set_everywhere(was_everywhere);
     return result;
 }
 
-/* Passwords, scripts and forwards are stored by name, and may be either person's. So the user is removed, by a later step. */
-static int separate(const struct ph_account_job *job, const struct ph_unclaimed *rivals, size_t count)
-{
-    struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
-    int result = ph_account_state_set(states, PH_ACCOUNT_REMOVING, job->user, PH_BYTES("1"), job->err);
-    ph_account_await_servers(job->admin, ph_real_us(job->admin->clock));
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = set_aside(job, rivals[i].key);
-    }
-    return result == PH_OK ? ph_account_salt_name(job) : result;
-}
-
-int ph_interrupted_settle_name(const struct ph_account_job *job)
+/* Each rival has rows of its own. The states go last, so an interrupted call finds those that it has renamed, and skips them. */
+int ph_interrupted_settle_name(const struct ph_account_job *job, struct ph_bytes name)
 {
     struct ph_accounts *accounts = job->admin->accounts;
-    struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_unclaimed rivals[PH_UNCLAIMED_MAX];
-    const size_t count = ph_unclaimed_list(states, job->user, job->arena, rivals);
-    /* A removal that has begun was this function's. */
-    const bool is_contested =
-        count > 1 || (count > 0 && ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL));
-    const bool can_separate = is_contested && !ph_accounts_is_shared_with_james(accounts);
-    PH_TRY(can_separate ? separate(job, rivals, count) : PH_OK);
-    for (size_t i = 0; i < count; i++) {
-        PH_TRY(ph_unclaimed_remove(accounts, job->user, rivals[i].key, job->err));
+    struct ph_id users[PH_UNCLAIMED_MAX];
+    const size_t count = ph_unclaimed_list(ph_accounts_states(accounts), name, job->arena, rivals);
+    size_t user_count = 0;
+    PH_TRY(count > 1 ? find_users(job, rivals, count, users, &user_count) : PH_OK);
+    for (size_t i = 0; i < user_count; i++) {
+        if (ph_bytes_eq(ph_user_name(accounts, users[i]), name)) {
+            PH_TRY(user_count > 1 ? set_aside(job, name, users[i])
+                                  : ph_id_rename(accounts, users[i], name, PH_NO_ID, job->err));
+        }
     }
-    return can_separate ? ph_account_remove(job, NULL) : PH_OK;
+    for (size_t i = 0; i < count; i++) {
+        PH_TRY(ph_unclaimed_remove(accounts, name, rivals[i].user, job->err));
+    }
+    return PH_OK;
 }
 
 /* ---- Completing ---- */
 
-struct names {
-    struct ph_arena *arena;
-    PH_ARRAY(struct ph_bytes) list;
-};
-
-static const enum ph_account_state journals[] = {PH_ACCOUNT_UNCLAIMED, PH_ACCOUNT_REMOVING,
-                                                 PH_ACCOUNT_MOVING_TO};
-
 bool ph_interrupted_may_exist(const struct ph_admin *admin)
 {
-    for (size_t i = 0; i < sizeof journals / sizeof journals[0]; i++) {
-        if (ph_account_state_is_used(ph_accounts_states(admin->accounts), journals[i])) {
-            return true;
-        }
-    }
-    return false;
+    struct ph_account_states *states = ph_accounts_states(admin->accounts);
+    return ph_account_state_is_used(states, PH_ACCOUNT_UNCLAIMED) ||
+           ph_account_state_is_used(states, PH_ACCOUNT_REMOVING);
 }
 
-static void add_name(struct ph_bytes name, struct ph_bytes value, void *ctx)
+/* An unclaimed name, or a user who is being removed. */
+struct command {
+    struct ph_bytes name;
+    struct ph_id removed;
+};
+
+struct commands {
+    struct ph_arena *arena;
+    PH_ARRAY(struct command) list;
+};
+
+static void add_unclaimed(struct ph_bytes name, struct ph_bytes value, void *ctx)
 {
-    struct names *names = ctx;
+    struct commands *commands = ctx;
     (void)value;
-    ph_array_push(&names->list,
-                  ph_arena_bytes(names->arena, ph_bytes_first(name, ph_bytes_find(name, '\t'))));
+    ph_array_push(&commands->list, (struct command){ph_arena_bytes(
+                                       commands->arena, ph_bytes_first(name, ph_bytes_find(name, '\t')))});
 }
 
-static int complete_claimed(const struct ph_account_job *job, struct ph_bytes claimed_to)
+static void add_removal(struct ph_bytes name, struct ph_bytes value, void *ctx)
 {
-    struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
-    struct ph_bytes to = {0};
-    struct ph_bytes alias = {0};
-    PH_TRY(ph_interrupted_settle_name(job));
-    if (ph_account_state_get(states, PH_ACCOUNT_REMOVING, job->user, NULL, NULL)) {
+    struct commands *commands = ctx;
+    (void)value;
+    ph_array_push(&commands->list,
+                  (struct command){.removed = ph_id_stored(ph_arena_bytes(commands->arena, name))});
+}
+
+static int complete_claimed(const struct ph_account_job *job, struct ph_bytes name)
+{
+    PH_TRY(ph_interrupted_settle_name(job, name));
+    if (ph_id_is_set(job->user) && ph_account_state_get(ph_accounts_states(job->admin->accounts),
+                                                        PH_ACCOUNT_REMOVING, job->user.text, NULL, NULL)) {
         PH_TRY(ph_account_remove(job, NULL));
-    } else if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, job->user, job->arena, &to) &&
-               ph_bytes_eq(to, claimed_to)) {
-        (void)ph_account_state_get(states, PH_ACCOUNT_MOVING_ALIAS, job->user, job->arena, &alias);
-        PH_TRY(ph_user_rename(job->admin, job->user, to, !ph_bytes_eq(alias, PH_BYTES("no")), job->err));
-    } else {
-        return PH_OK;
+        ph_log_event(job->admin->log, PH_LOG_INFO, "command-completed",
+                     "completed the interrupted removal of %s", ph_arena_strdup(job->arena, name));
     }
-    ph_log_event(job->admin->log, PH_LOG_INFO, "command-completed", "completed the interrupted %s of %s",
-                 to.len > 0 ? "rename" : "removal", ph_arena_strdup(job->arena, job->user));
     return PH_OK;
 }
 
-static int complete(const struct ph_account_job *job)
+static int complete(const struct ph_account_job *job, struct ph_bytes name)
 {
-    struct ph_bytes names[2] = {job->user};
     struct ph_name_claim *claim = NULL;
-    const bool is_rename = ph_account_state_get(ph_accounts_states(job->admin->accounts),
-                                                PH_ACCOUNT_MOVING_TO, job->user, job->arena, &names[1]);
-    const int result =
-        ph_name_claim_take(job->admin, names, is_rename ? 2 : 1, PH_CLAIM_IF_FREE, &claim, job->err);
+    const int result = ph_name_claim_take(job->admin, &name, 1, PH_CLAIM_IF_FREE, &claim, job->err);
     if (result != PH_OK) {
         return result == PH_EBUSY ? PH_OK : result;
     }
-    return ph_name_claim_release(&claim, complete_claimed(job, names[1]));
+    return ph_name_claim_release(&claim, complete_claimed(job, name));
 }
 
 int ph_interrupted_complete(const struct ph_admin *admin, struct ph_error *err)
 {
-    struct ph_arena arena;
-    struct names names = {.arena = &arena};
+    struct ph_account_states *states = ph_accounts_states(admin->accounts);
     /* While a datacenter does not respond, this fails without writing claims. */
-    int result = ph_account_states_confirm(ph_accounts_states(admin->accounts), err);
-    if (result != PH_OK) {
-        return result;
-    }
-    ph_arena_init(&arena, 0);
-    for (size_t i = 0; i < sizeof journals / sizeof journals[0]; i++) {
-        ph_account_state_each(ph_accounts_states(admin->accounts), journals[i], PH_BYTES(""), add_name,
-                              &names);
-    }
-    for (size_t i = 0; i < names.list.count; i++) {
+    PH_TRY(ph_account_states_confirm(states, err));
+    PH_LOCAL_ARENA(arena);
+    struct commands commands = {.arena = &arena};
+    int result = PH_OK;
+    ph_account_state_each(states, PH_ACCOUNT_UNCLAIMED, PH_BYTES(""), add_unclaimed, &commands);
+    ph_account_state_each(states, PH_ACCOUNT_REMOVING, PH_BYTES(""), add_removal, &commands);
+    for (size_t i = 0; i < commands.list.count; i++) {
+        const struct command *one = &commands.list.items[i];
+        const struct ph_bytes name =
+            ph_id_is_set(one->removed) ? ph_id_address(states, one->removed) : one->name;
         struct ph_error cause = {0};
-        const int completed = complete(&(struct ph_account_job){
-            .admin = admin, .user = names.list.items[i], .arena = &arena, .err = &cause});
+        const int completed = complete(
+            &(struct ph_account_job){.admin = admin, .user = one->removed, .arena = &arena, .err = &cause},
+            name);
         if (completed != PH_OK) {
-            result = ph_fail(err, completed, "%s: %.180s", ph_arena_strdup(&arena, names.list.items[i]),
-                             cause.text);
+            result = ph_fail(err, completed, "%s: %.180s", ph_arena_strdup(&arena, name), cause.text);
         }
     }
-    ph_array_fini(&names.list);
-    ph_arena_fini(&arena);
+    ph_array_fini(&commands.list);
     return result;
 }

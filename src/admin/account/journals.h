@@ -9,7 +9,7 @@
 
 struct ph_journal {
     struct ph_bytes of;      /* a user, "@domain" or PH_RULE_SITE */
-    struct ph_bytes address; /* empty if its user was removed */
+    struct ph_bytes address; /* empty if its id has ended */
     int result;              /* of the expansion; PH_EDENIED for an outside address */
     struct ph_targets targets;
     struct ph_journal *next;

@@ -19,7 +19,7 @@ struct purge {
     int64_t now_ms; /* the trusted date */
     bool is_local;  /* otherwise marks, expunge logs and submissions have a TTL */
     struct ph_error *err;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_plan *plan; /* of the user */
 };
 
@@ -70,8 +70,7 @@ static int expire_grants(const struct purge *purge, int kind)
 static int expire_links(const struct purge *purge, int kind)
 {
     PH_LOCAL_ARENA(arena);
-    const struct ph_account_job job = {
-        .admin = purge->admin, .user = PH_BYTES(""), .arena = &arena, .err = purge->err};
+    const struct ph_account_job job = {.admin = purge->admin, .arena = &arena, .err = purge->err};
     (void)kind;
     for (const struct ph_link *link = ph_links_recorded(&job, PH_LINKS_ALL); link != NULL;
          link = link->next) {
@@ -128,13 +127,13 @@ const char *ph_lifetime_text(const struct ph_record_kind *kind)
 static int run_steps(const struct purge *purge)
 {
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        purge_step *step = purge->user.len > 0 ? rows[i].life->of_user : rows[i].life->of_site;
+        purge_step *step = ph_id_is_set(purge->user) ? rows[i].life->of_user : rows[i].life->of_site;
         PH_TRY(step != NULL ? step(purge, rows[i].kind) : PH_OK);
     }
     return PH_OK;
 }
 
-static int purge_user(struct ph_bytes user, void *ctx)
+static int purge_user(struct ph_id user, void *ctx)
 {
     struct purge purge = *(const struct purge *)ctx;
     if (purge.admin->pool != NULL && ph_pool_is_stopping(purge.admin->pool)) {
@@ -149,13 +148,13 @@ static int purge_user(struct ph_bytes user, void *ctx)
     return plan.count == 0 ? PH_OK : ph_db_apply(purge.admin->db, &plan, purge.err);
 }
 
-int ph_lifetimes_apply(const struct ph_admin *admin, struct ph_bytes user, struct ph_error *err)
+int ph_lifetimes_apply(const struct ph_admin *admin, struct ph_id user, struct ph_error *err)
 {
     struct purge purge = {.admin = admin,
                           .now_ms = ph_trusted_ms(admin->db, admin->clock),
                           .is_local = ph_db_traits(admin->db)->is_local,
                           .err = err};
-    if (user.len > 0) {
+    if (ph_id_is_set(user)) {
         return purge_user(user, &purge);
     }
     PH_TRY(run_steps(&purge));

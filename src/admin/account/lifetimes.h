@@ -13,8 +13,8 @@
 /* Describes the lifetime of KIND, for the manual. */
 const char *ph_lifetime_text(const struct ph_record_kind *kind);
 
-/* Removes the expired records of USER, or those of all users and the site if USER is empty. It deletes no mail from a mailbox or the
+/* Removes the expired records of USER, or those of all users and the site if USER is not set. It deletes no mail from a mailbox or the
  * vault, and ends early when the server stops. */
-int ph_lifetimes_apply(const struct ph_admin *admin, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+int ph_lifetimes_apply(const struct ph_admin *admin, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A record is named "KEY<TAB>SESSION", and its value is "UNTIL MADE STAMP TERMS MAKER". The times are Unix milliseconds. The maker is
- * "admin:" and an account's key, "token:" and its name, or another actor, who needed no grant.
+ * A record is named "ID<TAB>SESSION", and its value is "UNTIL MADE STAMP TERMS MAKER". The times are Unix milliseconds. The maker is
+ * "admin:" and an account's id, "token:" and its name, or another actor, who needed no grant.
  */
 #include "admin/account/links.h"
 
@@ -9,7 +9,7 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "account/records.h"
 #include "admin/core/operations-private.h"
 #include "admin/core/rights.h"
@@ -36,22 +36,22 @@ static uint64_t now_ms(const struct ph_account_job *job)
 
 static struct ph_bytes name_of(const struct ph_account_job *job, const struct ph_web_session *session)
 {
-    const struct ph_bytes key =
-        ph_identity_key(ph_accounts_states(job->admin->accounts), session->user, job->arena);
-    return ph_bytes_str(ph_arena_printf(job->arena, "%s\t%s", text_of(job, key),
+    return ph_bytes_str(ph_arena_printf(job->arena, "%s\t%s", text_of(job, session->user.text),
                                         text_of(job, ph_web_session_id(session, job->arena))));
 }
 
-/* Returns a hash of what a link for USER opens: the name, the role with its domains, and the customer. */
-static uint64_t terms_of(const struct ph_account_job *job, struct ph_bytes user)
+/* The rename of a domain implies a customer and widens its roles to the new domain. Neither counts here. */
+uint64_t ph_link_terms(struct ph_accounts *accounts, struct ph_id user)
 {
-    struct ph_accounts *accounts = job->admin->accounts;
+    PH_LOCAL_ARENA(arena);
+    const struct ph_bytes domain = ph_domain_of(ph_user_name(accounts, user));
+    const struct ph_bytes customer =
+        ph_domain_has_customer(accounts, domain) ? ph_customer_name(accounts, domain, &arena) : PH_BYTES("");
     struct ph_role role = {"user"};
-    (void)ph_role_get(accounts, user, job->arena, &role);
-    const char *text = ph_arena_printf(job->arena, "%s\n%s\n%s\n%s\n%" PRIu64, text_of(job, user), role.name,
-                                       text_of(job, role.grant.domains),
-                                       text_of(job, ph_customer_of(accounts, ph_domain_of(user), job->arena)),
-                                       ph_domain_tenure_start_us(accounts, ph_domain_of(user)));
+    (void)ph_role_get(accounts, user, &arena, &role);
+    const char *text = ph_arena_printf(&arena, "%s\n%s\n%s", role.name,
+                                       ph_arena_strdup(&arena, ph_role_given_domains(accounts, user, &arena)),
+                                       ph_arena_strdup(&arena, customer));
     return XXH3_64bits(text, strlen(text));
 }
 
@@ -70,15 +70,15 @@ int ph_link_make(const struct ph_account_job *job, const struct ph_admin_request
     struct ph_web_session session = {.user = job->user, .page = PH_WEB_INVITATION, .via = PH_BYTES("link")};
     const char *maker = request->actor == NULL ? "local" : request->actor;
     if (ph_bytes_starts(ph_bytes_str(maker), ADMINISTRATOR)) {
-        const struct ph_bytes key =
-            ph_identity_key(states, ph_bytes_str(maker + ADMINISTRATOR.len), job->arena);
-        maker = ph_arena_printf(job->arena, "admin:%s", text_of(job, key));
+        const struct ph_id id = ph_id_of(states, ph_bytes_str(maker + ADMINISTRATOR.len));
+        maker = ph_arena_printf(job->arena, "admin:%s", text_of(job, id.text));
     }
     PH_TRY(ph_password_stamp_get(admin->db, job->user, &session.stamp, job->err));
     PH_TRY(ph_web_session_begin(admin->db, admin->clock, &session, seconds, job->arena, job->err));
-    const char *value = ph_arena_printf(job->arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %s",
-                                        now_ms(job) + (seconds * UINT64_C(1000)), now_ms(job),
-                                        digest_of(&session.stamp), terms_of(job, job->user), maker);
+    const char *value =
+        ph_arena_printf(job->arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %s",
+                        now_ms(job) + (seconds * UINT64_C(1000)), now_ms(job), digest_of(&session.stamp),
+                        ph_link_terms(admin->accounts, job->user), maker);
     *out_token = session.token;
     return ph_account_state_set(states, PH_ACCOUNT_LINK, name_of(job, &session), ph_bytes_str(value),
                                 job->err);
@@ -113,41 +113,52 @@ static struct record parse(struct ph_bytes value)
     return record;
 }
 
+static struct ph_id user_of(struct ph_bytes name)
+{
+    return ph_id_stored(ph_bytes_first(name, ph_bytes_find(name, '\t')));
+}
+
+/* Returns nobody unless an administrator made the link. */
+static struct ph_id administrator_of(const struct record *record)
+{
+    return ph_bytes_starts(record->maker, ADMINISTRATOR)
+               ? ph_id_stored(ph_bytes_from(record->maker, ADMINISTRATOR.len))
+               : PH_NO_ID;
+}
+
 /* Completes a LINK that has its name and value. */
 static void describe(const struct ph_account_job *job, struct ph_link *link)
 {
     struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
     const struct record record = parse(link->value);
-    struct ph_bytes maker;
-    if (!ph_identity_find(states, ph_bytes_first(link->name, ph_bytes_find(link->name, '\t')), job->arena,
-                          &link->user)) {
-        link->user = PH_BYTES("");
-    }
+    const struct ph_id user = user_of(link->name);
+    const struct ph_id maker = administrator_of(&record);
+    const bool is_current = ph_id_is_current(states, user);
+    link->user = is_current ? user : PH_NO_ID;
+    link->address = is_current ? ph_id_address(states, user) : PH_BYTES("");
     link->until_ms = record.until_ms;
     link->maker = record.maker;
-    if (ph_bytes_starts(record.maker, ADMINISTRATOR)) {
-        (void)ph_identity_find(states, ph_bytes_from(record.maker, ADMINISTRATOR.len), job->arena, &maker);
-        link->maker = ph_bytes_str(ph_arena_printf(job->arena, "admin:%s", text_of(job, maker)));
+    if (ph_id_is_set(maker)) {
+        link->maker =
+            ph_bytes_str(ph_arena_printf(job->arena, "admin:%s", text_of(job, ph_id_address(states, maker))));
     }
 }
 
 struct listing {
     struct ph_arena *arena;
     unsigned selection;
-    struct ph_bytes key;
+    struct ph_id user;
     struct ph_link *first;
 };
 
 static void add_link(struct ph_bytes name, struct ph_bytes value, void *ctx)
 {
     struct listing *listing = ctx;
-    bool is_selected = listing->selection == PH_LINKS_ALL ||
-                       ((listing->selection & PH_LINKS_FOR_USER) != 0 &&
-                        ph_bytes_eq(ph_bytes_first(name, ph_bytes_find(name, '\t')), listing->key));
+    bool is_selected = listing->selection == PH_LINKS_ALL || ((listing->selection & PH_LINKS_FOR_USER) != 0 &&
+                                                              ph_id_eq(user_of(name), listing->user));
     if (!is_selected && (listing->selection & PH_LINKS_BY_USER) != 0) {
-        const struct ph_bytes maker = parse(value).maker;
-        is_selected = ph_bytes_starts(maker, ADMINISTRATOR) &&
-                      ph_bytes_eq(ph_bytes_from(maker, ADMINISTRATOR.len), listing->key);
+        const struct record record = parse(value);
+        is_selected = ph_id_is_set(listing->user) && ph_id_eq(administrator_of(&record), listing->user);
     }
     if (is_selected) {
         const struct ph_link link = {ph_arena_bytes(listing->arena, name),
@@ -159,9 +170,9 @@ static void add_link(struct ph_bytes name, struct ph_bytes value, void *ctx)
 struct ph_link *ph_links_recorded(const struct ph_account_job *job, unsigned selection)
 {
     struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
-    struct listing listing = {job->arena, selection, ph_identity_key(states, job->user, job->arena)};
+    struct listing listing = {job->arena, selection, job->user};
     ph_account_state_each(states, PH_ACCOUNT_LINK,
-                          selection == PH_LINKS_FOR_USER ? listing.key : PH_BYTES(""), add_link, &listing);
+                          selection == PH_LINKS_FOR_USER ? job->user.text : PH_BYTES(""), add_link, &listing);
     for (struct ph_link *link = listing.first; link != NULL; link = link->next) {
         describe(job, link);
     }
@@ -185,8 +196,8 @@ int ph_links_list(const struct ph_account_job *job, unsigned selection, struct p
 
 json_t *ph_link_item(const struct ph_link *link)
 {
-    return json_pack("{s:o, s:o, s:o}", "user", ph_op_string(link->user), "maker", ph_op_string(link->maker),
-                     "until", ph_op_date((int64_t)link->until_ms));
+    return json_pack("{s:o, s:o, s:o}", "user", ph_op_string(link->address), "maker",
+                     ph_op_string(link->maker), "until", ph_op_date((int64_t)link->until_ms));
 }
 
 /* ---- Checking ---- */
@@ -217,7 +228,7 @@ static int read_grant(const struct ph_account_job *job, const struct record *rec
                       struct ph_grant *out_grant)
 {
     struct ph_accounts *accounts = job->admin->accounts;
-    struct ph_bytes maker;
+    const struct ph_id maker = administrator_of(record);
     struct ph_role role;
     *out_grant = (struct ph_grant){0};
     if (ph_bytes_starts(record->maker, TOKEN)) {
@@ -225,9 +236,7 @@ static int read_grant(const struct ph_account_job *job, const struct record *rec
                                          ph_bytes_from(record->maker, TOKEN.len), take_token,
                                          &(struct token_search){job, record->made_ms, out_grant}, job->err);
     }
-    if (ph_identity_find(ph_accounts_states(accounts), ph_bytes_from(record->maker, ADMINISTRATOR.len),
-                         job->arena, &maker) &&
-        !ph_user_is_blocked(accounts, maker) &&
+    if (!ph_user_is_blocked(accounts, maker) &&
         ph_valid_after_get(accounts, maker) <= record->made_ms / 1000 &&
         ph_role_get(accounts, maker, job->arena, &role)) {
         *out_grant = role.grant;
@@ -235,7 +244,8 @@ static int read_grant(const struct ph_account_job *job, const struct record *rec
     return PH_OK;
 }
 
-static int check_maker(const struct ph_account_job *job, const struct record *record, struct ph_bytes user)
+static int check_maker(const struct ph_account_job *job, const struct record *record,
+                       const struct ph_link *link)
 {
     struct ph_grant grant;
     struct ph_role role;
@@ -243,8 +253,9 @@ static int check_maker(const struct ph_account_job *job, const struct record *re
         return PH_OK;
     }
     PH_TRY(read_grant(job, record, &grant));
-    return ph_admin_check_scopes(&grant, "user invite", NULL) == PH_OK && ph_grant_covers(&grant, user) &&
-                   (!ph_role_get(job->admin->accounts, user, job->arena, &role) ||
+    return ph_admin_check_scopes(&grant, "user invite", NULL) == PH_OK &&
+                   ph_grant_covers(&grant, link->address) &&
+                   (!ph_role_get(job->admin->accounts, link->user, job->arena, &role) ||
                     ph_grant_includes(&grant, &role.grant))
                ? PH_OK
                : PH_EDENIED;
@@ -257,7 +268,9 @@ int ph_link_check(const struct ph_account_job *job, const struct ph_link *link)
     const struct ph_record_mark session = {PH_RECORD_WEB_SESSIONS, link->user,
                                            ph_bytes_from(link->name, ph_bytes_find(link->name, '\t') + 1)};
     struct ph_password_stamp stamp;
-    if (link->user.len == 0 || record.until_ms <= now_ms(job) || record.terms != terms_of(job, link->user)) {
+    if (!ph_id_is_set(link->user) || record.until_ms <= now_ms(job) ||
+        record.terms != ph_link_terms(admin->accounts, link->user) ||
+        ph_user_changed_hands_us(admin->accounts, link->user) / 1000 > record.made_ms) {
         return PH_EDENIED;
     }
     const int result = ph_password_stamp_get(admin->db, link->user, &stamp, job->err);
@@ -268,7 +281,7 @@ int ph_link_check(const struct ph_account_job *job, const struct ph_link *link)
     if (is_marked != 1) {
         return is_marked < 0 ? is_marked : PH_EDENIED;
     }
-    return check_maker(job, &record, link->user);
+    return check_maker(job, &record, link);
 }
 
 int ph_link_check_session(const struct ph_account_job *job, const struct ph_web_session *session)

@@ -4,9 +4,9 @@
  *
  * A link's token is a web session (auth/credential/web_sessions.h), so it ends with the first change of the password, and with every
  * command that ends the user's sessions. Its record, the state PH_ACCOUNT_LINK, has its maker and the terms on which it was made.
- * A link works only while the user has the same role and customer, and its maker could still make it.
+ * A link works only while the user has the same role and customer, and its maker could still make it. It survives a rename.
  *
- * Names are canonical. Results are in the job's arena. Threads: any. Blocking: the store.
+ *  Results are in the job's arena. Threads: any. Blocking: the store.
  */
 #ifndef PH_ADMIN_ACCOUNT_LINKS_H
 #define PH_ADMIN_ACCOUNT_LINKS_H
@@ -15,13 +15,17 @@
 #include "auth/credential/web_sessions.h"
 
 struct ph_link {
-    struct ph_bytes name;  /* of its state */
-    struct ph_bytes value; /* likewise */
-    struct ph_bytes user;  /* empty if that account was removed */
-    struct ph_bytes maker; /* an actor of the audit log, with the present name of an administrator */
+    struct ph_bytes name;    /* of its state */
+    struct ph_bytes value;   /* likewise */
+    struct ph_id user;       /* not set if that account was removed */
+    struct ph_bytes address; /* the user's, or empty */
+    struct ph_bytes maker;   /* an actor of the audit log, with the present name of an administrator */
     uint64_t until_ms;
     struct ph_link *next;
 };
+
+/* Returns a hash of what a link for USER opens: the role with its domains, and the customer. Does not block. */
+uint64_t ph_link_terms(struct ph_accounts *accounts, struct ph_id user);
 
 /* Makes a link for the job's user, which lasts SECONDS. REQUEST names its maker. */
 int ph_link_make(const struct ph_account_job *job, const struct ph_admin_request *request, unsigned seconds,

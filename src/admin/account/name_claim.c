@@ -6,6 +6,7 @@
 
 #include "account/account_state.h"
 #include "account/address.h"
+#include "account/ids.h"
 #include "account/listing.h"
 #include "base/array.h"
 #include "base/local.h"
@@ -165,10 +166,11 @@ int ph_name_claim_replicate(const struct ph_name_claim *claim, struct ph_error *
     PH_LOCAL_HEAP struct ph_db_read *reads = ph_alloc(2 * claim->names.count * sizeof *reads);
     PH_LOCAL_HEAP struct ph_value *params = ph_alloc(3 * claim->names.count * sizeof *params);
     for (size_t i = 0; i < claim->names.count; i++) {
-        struct ph_bytes local = claim->names.items[i];
+        const struct ph_id id = ph_user_id(claim->admin->accounts, claim->names.items[i]);
+        struct ph_bytes local = id.text;
         struct ph_bytes domain = PH_BYTES("");
-        (void)ph_address_split(claim->names.items[i], &local, &domain);
-        params[3 * i] = ph_text(claim->names.items[i]);
+        (void)ph_address_split(id.text, &local, &domain);
+        params[3 * i] = ph_text(id.text);
         params[(3 * i) + 1] = ph_text(local);
         params[(3 * i) + 2] = ph_text(domain);
         reads[2 * i] = (struct ph_db_read){PH_STMT_USER_GET, 1, &params[3 * i]};
@@ -185,7 +187,7 @@ static int learn(const struct ph_name_claim *claim, struct ph_error *err)
         claim->is_local ? ph_account_states_poll(states, err) : ph_account_states_confirm(states, err);
     result = result == PH_OK && !claim->is_local ? ph_name_claim_replicate(claim, err) : result;
     for (size_t i = 0; i < claim->names.count; i++) {
-        ph_user_added(accounts, claim->names.items[i]);
+        ph_user_added(accounts, ph_user_id(accounts, claim->names.items[i]));
         ph_mapping_uncache(accounts, claim->names.items[i]);
     }
     return result;

@@ -2,17 +2,24 @@
 #include "admin/account/rule_cleanup.h"
 
 #include "account/domain_settings.h"
+#include "account/mapping/holders.h"
 #include "admin/account/account_data.h"
 #include "admin/account/withdrawn.h"
 #include "base/local.h"
 
-typedef bool term_test(struct ph_bytes term, struct ph_bytes wanted);
+typedef bool term_test(const struct ph_rule_job *job, struct ph_bytes term, struct ph_bytes wanted);
 
-static struct ph_rule *filter(struct ph_rule *first, enum ph_rule_part part, term_test *is_match,
-                              struct ph_bytes wanted)
+static bool is_same(const struct ph_rule_job *job, struct ph_bytes term, struct ph_bytes wanted)
+{
+    (void)job;
+    return ph_bytes_eq(term, wanted);
+}
+
+static struct ph_rule *filter(const struct ph_rule_job *job, struct ph_rule *first, enum ph_rule_part part,
+                              term_test *is_match, struct ph_bytes wanted)
 {
     for (struct ph_rule **link = &first; *link != NULL;) {
-        if (is_match(ph_rule_term(*link, part), wanted)) {
+        if (is_match(job, ph_rule_term(*link, part), wanted)) {
             link = &(*link)->next;
         } else {
             *link = (*link)->next;
@@ -28,7 +35,7 @@ struct ph_rule *ph_rules_with(const struct ph_rule_job *job, enum ph_account_sta
         return ph_rules_with_key(job->admin->accounts, kind, term, job->arena);
     }
     const struct ph_bytes subject = part == PH_RULE_SUBJECT ? term : PH_BYTES("");
-    return filter(ph_rules_of(job->admin->accounts, kind, subject, job->arena), part, ph_bytes_eq, term);
+    return filter(job, ph_rules_of(job->admin->accounts, kind, subject, job->arena), part, is_same, term);
 }
 
 static int drop(const struct ph_rule_job *job, enum ph_account_state kind, const struct ph_rule *rule)
@@ -65,51 +72,86 @@ int ph_rules_drop(const struct ph_rule_job *job, enum ph_account_state kind, enu
 
 /* ---- Groups ---- */
 
-/* What restricts or copies mail stays, because the administrator may be about to add another target. */
 static const struct {
     enum ph_account_state kind;
     enum ph_rule_part part;
-    const char *prefix; /* of the term */
-    bool is_right;
     const char *effect;
 } group_rules[] = {
-    {PH_RULE_SEND_AS, PH_RULE_SUBJECT, "", true, "the grants to send as it were revoked"},
-    {PH_RULE_SEND_AS, PH_RULE_KEY, "g:", true, "its send-as grants were revoked"},
-    {PH_RULE_POSTER, PH_RULE_KEY, "g:", true, "it is no longer a poster"},
-    {PH_RULE_POSTER, PH_RULE_SUBJECT, "", false, "its list of posters stays"},
-    {PH_RULE_SETTING, PH_RULE_VALUE, "", false, "it is still set as a journal"},
+    {PH_RULE_SEND_AS, PH_RULE_SUBJECT, "the grants to send as it were revoked"},
+    {PH_RULE_SEND_AS, PH_RULE_KEY, "its send-as grants were revoked"},
+    {PH_RULE_POSTER, PH_RULE_KEY, "it is no longer a poster"},
+    {PH_RULE_POSTER, PH_RULE_SUBJECT, "its list of posters was removed"},
+
+    {PH_RULE_SETTING, PH_RULE_VALUE, "it is still set as a journal"},
 };
+
+/* Returns PH_OK if ADDRESS has no target, and its previous id GROUP has ended. In a keyspace shared with James, that stays current. */
+static int check_ended(const struct ph_rule_job *job, struct ph_id group, struct ph_bytes address)
+{
+    if (!ph_id_eq(group, ph_user_id(job->admin->accounts, address)) &&
+        ph_user_is_current(job->admin->accounts, group)) {
+        return PH_ENOTFOUND; /* it was renamed */
+    }
+    const int result = ph_rule_check_group(job, address);
+    return result == PH_OK ? PH_ENOTFOUND : result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+/* A route is no right, and takes the mail whether or not the address has targets. That of a user's address ends with the user. */
+static int keep_route(const struct ph_rule_job *job, struct ph_id group, struct ph_bytes address)
+{
+    struct ph_accounts *accounts = job->admin->accounts;
+    const struct ph_rule old =
+        ph_rule_find(accounts, PH_RULE_ROUTE, ph_term_holder(group, job->arena), PH_BYTES(""), job->arena);
+    struct ph_rule route = old;
+    if (old.value.len == 0 || ph_user_is_current(accounts, group)) {
+        return PH_OK;
+    }
+    struct ph_bytes owner =
+        ph_account_state_view(ph_accounts_states(accounts), PH_ACCOUNT_ATTACHED, group.text);
+    owner = ph_bytes_first(owner, ph_bytes_find(owner, '\n'));
+    route.subject = ph_term_holder(ph_user_id(accounts, address), job->arena);
+    if (owner.len == 0 || ph_user_is_current(accounts, ph_id_stored(owner))) {
+        PH_TRY(ph_address_attach_to_user(accounts, address, job->err));
+        PH_TRY(ph_rule_set(accounts, PH_RULE_ROUTE, &route, job->err));
+    }
+    return drop(job, PH_RULE_ROUTE, &old);
+}
 
 int ph_rules_forget_group(const struct ph_rule_job *job, struct ph_bytes address, const char **out_warning)
 {
-    const char *name = ph_arena_strdup(job->arena, address);
-    int result = ph_account_learn_changes(job->admin, job->err);
     *out_warning = NULL;
-    for (size_t i = 0; result == PH_OK && i < sizeof group_rules / sizeof group_rules[0]; i++) {
-        const char *term = ph_arena_printf(job->arena, "%s%s", group_rules[i].prefix, name);
+    PH_TRY(ph_account_learn_changes(job->admin, job->err));
+    const struct ph_id group = ph_address_row(ph_accounts_states(job->admin->accounts), address).previous;
+    for (size_t i = 0; ph_id_is_set(group) && i < sizeof group_rules / sizeof group_rules[0]; i++) {
+        const enum ph_rule_part part = group_rules[i].part;
         const struct ph_rule *rules =
-            ph_rules_with(job, group_rules[i].kind, group_rules[i].part, ph_bytes_str(term));
-        result = rules == NULL ? PH_OK : ph_rule_check_group(job, address);
+            ph_rules_with(job, group_rules[i].kind, part,
+                          (part == PH_RULE_KEY ? ph_term_group : ph_term_holder)(group, job->arena));
+        const int result = rules == NULL ? PH_ENOTFOUND : check_ended(job, group, address);
         if (result == PH_ENOTFOUND) {
-            *out_warning =
-                *out_warning == NULL
-                    ? ph_arena_printf(job->arena, "%s has no target left: %s", name, group_rules[i].effect)
-                    : ph_arena_printf(job->arena, "%s, %s", *out_warning, group_rules[i].effect);
-            result = group_rules[i].is_right
-                         ? ph_rules_drop(job, group_rules[i].kind, group_rules[i].part, rules)
-                         : PH_OK;
+            continue;
         }
+        PH_TRY(result);
+        *out_warning = *out_warning == NULL
+                           ? ph_arena_printf(job->arena, "%s has no target left: %s",
+                                             ph_arena_strdup(job->arena, address), group_rules[i].effect)
+                           : ph_arena_printf(job->arena, "%s, %s", *out_warning, group_rules[i].effect);
+        /* Without its setting, a wider journal would apply unnoticed. */
+        PH_TRY(part == PH_RULE_VALUE ? PH_OK : ph_rules_drop(job, group_rules[i].kind, part, rules));
     }
-    return result;
+    return ph_id_is_set(group) && ph_rules_exist(job->admin->accounts, PH_RULE_ROUTE) &&
+                   ph_rule_check_group(job, address) == PH_ENOTFOUND
+               ? keep_route(job, group, address)
+               : PH_OK;
 }
 
 /* ---- Domains ---- */
 
-/* The key of an ACCOUNT has the domain of its first name, which says nothing about the present one. */
-static bool is_in_domain(struct ph_bytes term, struct ph_bytes domain)
+/* The rules of an ACCOUNT go with the user. */
+static bool is_in_domain(const struct ph_rule_job *job, struct ph_bytes term, struct ph_bytes domain)
 {
     return !ph_bytes_starts(term, PH_BYTES("u:")) &&
-           ph_bytes_eq(ph_bytes_from(ph_term_domain(term), 1), domain);
+           ph_bytes_eq(ph_domain_of(ph_term_last_name(job->admin->accounts, term, job->arena)), domain);
 }
 
 static int forget_domain_in(const struct ph_rule_job *job, const struct ph_rule_type *type,
@@ -122,7 +164,7 @@ static int forget_domain_in(const struct ph_rule_job *job, const struct ph_rule_
             continue;
         }
         const struct ph_rule *rules =
-            filter(ph_rules_of(job->admin->accounts, type->kind, PH_BYTES(""), job->arena), part,
+            filter(job, ph_rules_of(job->admin->accounts, type->kind, PH_BYTES(""), job->arena), part,
                    is_in_domain, domain);
         for (const struct ph_rule *rule = rules; rule != NULL; rule = rule->next) {
             /* The domain's limits and isolation are stored like rules, but are none to an operator. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Removes the policy rules of a user, group or domain that is gone, so that a later one of that name inherits no right.
- * None of these functions opens a group: its last poster is replaced by one that matches nobody.
+ * Removes the policy rules of a user, group or domain that is gone. Those of an id that has ended apply to nobody, except in a
+ * keyspace shared with James, where a later holder of the address would inherit them.
+ * None of these functions opens a group that exists: its last poster is replaced by one that matches nobody.
  *
  * Names are canonical. Results are in the job's arena. Threads: any. Blocking: the store.
  */

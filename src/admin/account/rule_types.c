@@ -5,7 +5,7 @@
 #include "account/deputies.h"
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/mapping/holders.h"
 #include "account/user_name.h"
 #include "admin/core/operations-private.h"
 #include "base/array.h"
@@ -133,11 +133,12 @@ static int spell_address_or_domain(const struct ph_rule_job *job, struct ph_byte
 
 /* In a keyspace shared with James, a user's name may have no domain. */
 static bool is_user_without_domain(const struct ph_rule_job *job, unsigned forms, struct ph_bytes text,
-                                   struct ph_bytes *out_user)
+                                   struct ph_bytes *out_name)
 {
+    struct ph_id user;
     return (forms & (PH_FORM_USER | PH_FORM_ADDRESS)) == PH_FORM_USER && !has_byte(text, '@') &&
-           ph_user_canonical(job->admin->accounts, text, job->arena, out_user, NULL) == PH_OK &&
-           ph_user_check(job->admin->accounts, *out_user, NULL) == PH_OK;
+           ph_user_canonical(job->admin->accounts, text, job->arena, out_name, NULL) == PH_OK &&
+           ph_user_find(job->admin->accounts, *out_name, job->arena, &user, NULL) == PH_OK;
 }
 
 bool ph_rule_names_eq(const struct ph_rule_field *field, struct ph_bytes a, struct ph_bytes b)
@@ -239,7 +240,9 @@ static bool ends_in_number(struct ph_bytes domain)
 int ph_rule_parse(const struct ph_rule_job *job, const struct ph_rule_field *field, struct ph_bytes text,
                   struct ph_bytes *out_term)
 {
+    struct ph_accounts *accounts = job->admin->accounts;
     struct ph_rule_name name;
+    struct ph_id user = PH_NO_ID;
     int result = ph_rule_spell(job, field, text, &name);
     if (result == PH_OK && name.form == PH_FORM_DOMAIN && (field->forms & PH_FORM_NETWORK) != 0 &&
         ends_in_number(name.term)) {
@@ -249,27 +252,32 @@ int ph_rule_parse(const struct ph_rule_job *job, const struct ph_rule_field *fie
             quoted(job, text));
     }
     if (result == PH_OK && name.form == PH_FORM_ADDRESS && (field->forms & PH_FORM_DOMAIN) != 0 &&
-        has_byte(name.term, '*') && ph_user_check(job->admin->accounts, name.text, NULL) != PH_OK) {
+        has_byte(name.term, '*') && ph_user_find(accounts, name.text, job->arena, &user, NULL) != PH_OK) {
         result = ph_fail(job->err, PH_EINVALID,
                          "%s: wildcards are not supported; give one address, or the domain %s for all of it",
                          quoted(job, text), text_of(job, ph_bytes_from(ph_term_domain(name.term), 1)));
     }
     result = result == PH_OK ? check_conditions(job, field->forms, &name) : result;
     *out_term = name.term;
-    if (result != PH_OK || name.form != PH_FORM_ADDRESS || (field->forms & PH_FORM_USER) == 0) {
+    if (result != PH_OK || name.form != PH_FORM_ADDRESS || (field->forms & PH_FORM_FOREIGN) != 0) {
         return result;
     }
-    result = ph_user_check(job->admin->accounts, name.text, job->err);
+    result = (field->forms & PH_FORM_USER) != 0
+                 ? ph_user_find(accounts, name.text, job->arena, &user, job->err)
+                 : PH_ENOTFOUND;
     if (result == PH_OK) {
-        *out_term = ph_term_account(job->admin->accounts, name.text, job->arena);
+        *out_term = ph_term_account(user, job->arena);
     } else if (result == PH_ENOTFOUND && (field->forms & PH_FORM_GROUP) != 0) {
-        *out_term = ph_bytes_str(ph_arena_printf(job->arena, "g:%s", text_of(job, name.text)));
+        *out_term = ph_term_group(ph_user_id(accounts, name.text), job->arena);
         result = ph_rule_check_group(job, name.text);
         result = result == PH_ENOTFOUND
                      ? ph_fail(job->err, result, "no such user or group: %s", text_of(job, name.text))
                      : result;
+    } else if (result == PH_ENOTFOUND && (field->forms & PH_FORM_ADDRESS) != 0) {
+        *out_term = ph_term_holder(ph_user_id(accounts, name.text), job->arena);
+        result = PH_OK;
     }
-    return result == PH_ENOTFOUND && (field->forms & PH_FORM_ADDRESS) != 0 ? PH_OK : result;
+    return result;
 }
 
 /* ---- Values ---- */
@@ -310,6 +318,11 @@ static int parse_journal(const struct ph_rule_job *job, struct ph_bytes text, st
     }
     PH_TRY(ph_rule_parse(job, &field, text, &rule->value));
     const struct ph_bytes address = ph_rule_name_of(job, rule->value);
+    if (ph_term_is_holder(rule->value)) {
+        struct ph_bytes reference = {0};
+        PH_TRY(ph_reference_find(admin->accounts, address, job->arena, &reference, job->err));
+        rule->value = ph_term_reference(reference, job->arena);
+    }
     const int result = check_local(job, address);
     if (result == PH_ENOTFOUND) {
         return ph_accounts_can_send(admin->accounts)
@@ -473,18 +486,14 @@ struct ph_bytes ph_rule_name_of(const struct ph_rule_job *job, struct ph_bytes t
         return ph_mailbox_name_shown(ph_bytes_from(term, strlen(PH_RETENTION_PREFIX)),
                                      ph_mailboxes_separator(job->admin->mailboxes), job->arena);
     }
-    struct ph_bytes name = ph_term_name(job->admin->accounts, term, job->arena);
-    if (name.len == 0 && term.len > 0) {
-        (void)ph_identity_find(ph_accounts_states(job->admin->accounts), ph_bytes_from(term, strlen("u:")),
-                               job->arena, &name);
-    }
+    const struct ph_bytes name = ph_term_last_name(job->admin->accounts, term, job->arena);
     if (ph_bytes_eq(term, PH_BYTES(PH_RULE_SITE))) {
         return PH_BYTES("all");
     }
     return ph_bytes_starts(term, PH_BYTES("@")) ? ph_bytes_from(term, 1) : name;
 }
 
-/* No name was given up at the time 0, so no account has this key (account/identity.h). */
+/* No address changed hands at the time 0, so nothing has this id. */
 struct ph_bytes ph_rule_removed_term(const struct ph_rule_job *job, struct ph_bytes name)
 {
     return ph_bytes_str(ph_arena_printf(job->arena, "u:%s#0", text_of(job, name)));
@@ -493,6 +502,11 @@ struct ph_bytes ph_rule_removed_term(const struct ph_rule_job *job, struct ph_by
 bool ph_rule_is_removed(const struct ph_rule_job *job, struct ph_bytes term)
 {
     return term.len > 0 && ph_term_name(job->admin->accounts, term, job->arena).len == 0;
+}
+
+bool ph_rule_has_ended(const struct ph_rule_job *job, const struct ph_rule *rule)
+{
+    return ph_term_is_holder(rule->subject) && ph_rule_is_removed(job, rule->subject);
 }
 
 struct row {
@@ -521,7 +535,9 @@ json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *
             row.names[part] = text_of(job, ph_rule_name_of(job, ph_rule_term(rules, part)));
             row.is_removed |= ph_rule_is_removed(job, ph_rule_term(rules, part));
         }
-        ph_array_push(&rows, row);
+        if (!ph_rule_has_ended(job, rules)) {
+            ph_array_push(&rows, row);
+        }
     }
     if (rows.count > 0) {
         qsort(rows.items, rows.count, sizeof *rows.items, compare_rows);

@@ -76,7 +76,7 @@ const struct ph_rule_type *ph_rule_type_of(enum ph_account_state kind);
 struct ph_rule_name {
     enum ph_rule_form form; /* PH_FORM_ADDRESS for users and groups too */
     struct ph_bytes text;
-    struct ph_bytes term; /* unless it is a user or a group */
+    struct ph_bytes term; /* for an address, only where the field is PH_FORM_FOREIGN */
 };
 
 /* Makes TEXT canonical. What it names need not exist. Returns PH_OK or PH_EINVALID. */
@@ -91,11 +91,13 @@ int ph_rule_check_group(const struct ph_rule_job *job, struct ph_bytes address) 
 /* These do not block. */
 
 struct ph_bytes ph_rule_term(const struct ph_rule *rule, enum ph_rule_part part);
-/* Returns the name of TERM. That of a removed account is its last one. */
+/* Returns the name of TERM. That of an id that has ended is its last one. */
 struct ph_bytes ph_rule_name_of(const struct ph_rule_job *job, struct ph_bytes term);
 /* Returns an ACCOUNT that matches nobody and is listed as NAME. */
 struct ph_bytes ph_rule_removed_term(const struct ph_rule_job *job, struct ph_bytes name);
 bool ph_rule_is_removed(const struct ph_rule_job *job, struct ph_bytes term);
+/* Reports whether RULE has ended with the address that it was for. Lists leave it out. */
+bool ph_rule_has_ended(const struct ph_rule_job *job, const struct ph_rule *rule);
 /* Returns RULES as a new sorted array of objects, with a member for each field, "author", and "state" for a poster. */
 json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *type,
                       const struct ph_rule *rules);

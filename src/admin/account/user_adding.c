@@ -1,68 +1,52 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/account/user_adding.h"
 
-#include "account/identity.h"
 #include "account/unclaimed.h"
 #include "admin/account/interrupted.h"
 #include "base/local.h"
 #include "store/account/user.h"
 
-static struct ph_account_job job_of(const struct ph_user_adding *adding, size_t index)
-{
-    struct ph_account_job job = adding->job;
-    job.user = adding->names[index];
-    return job;
-}
-
-/* Gives the name a key and mailbox ids that a rival in another datacenter cannot have. */
-static int keep_apart(const struct ph_account_job *job)
+/* Gives NAME an id that a rival in another datacenter cannot have. */
+static int keep_apart(const struct ph_account_job *job, struct ph_bytes name)
 {
     struct ph_accounts *accounts = job->admin->accounts;
     struct ph_unclaimed earlier[PH_UNCLAIMED_MAX];
-    const size_t count = ph_unclaimed_list(ph_accounts_states(accounts), job->user, job->arena, earlier);
-    const struct ph_bytes key =
-        count > 0
-            ? earlier[0].key
-            : ph_bytes_str(ph_arena_printf(job->arena, "%s#%llu", ph_arena_strdup(job->arena, job->user),
-                                           (unsigned long long)ph_real_us(job->admin->clock)));
-    PH_TRY(ph_account_check_settled(accounts, job->user, job->err));
-    PH_TRY(ph_unclaimed_add(accounts, job->user, key, job->err));
-    PH_TRY(ph_identity_assign(ph_accounts_states(accounts), job->user, key, job->err));
-    return ph_account_salt_name(job);
+    const size_t count = ph_unclaimed_list(ph_accounts_states(accounts), name, job->arena, earlier);
+    const struct ph_id user = count > 0 ? earlier[0].user : ph_id_new(accounts, name, job->arena);
+    PH_TRY(ph_account_check_settled(accounts, ph_user_id(accounts, name), job->err));
+    PH_TRY(ph_unclaimed_add(accounts, name, user, job->err));
+    return ph_id_rename(accounts, user, name, PH_NO_ID, job->err);
 }
 
 static int prepare(struct ph_user_adding *adding, size_t index)
 {
-    const struct ph_account_job job = job_of(adding, index);
-    struct ph_account_states *states = ph_accounts_states(job.admin->accounts);
+    const struct ph_account_job *job = &adding->job;
+    const struct ph_bytes name = adding->names[index];
+    struct ph_accounts *accounts = job->admin->accounts;
     const bool is_local = ph_name_claim_is_local(adding->claim);
-    int result = is_local ? PH_OK : ph_interrupted_settle_name(&job);
-    if (result == PH_OK && ph_db_may_lag(job.admin->db)) {
-        result = ph_store_user_check(job.admin->db, job.user, job.err);
-        if (result != PH_ENOTFOUND) {
-            return result;
+    PH_TRY(is_local ? PH_OK : ph_interrupted_settle_name(job, name));
+    const struct ph_address_row row = ph_address_row(ph_accounts_states(accounts), name);
+    if (ph_db_may_lag(job->admin->db)) {
+        const int found = ph_store_user_check(job->admin->db, row.id, job->err);
+        if (found != PH_ENOTFOUND) {
+            return found;
         }
         adding->is_new[index] = true;
-        result = PH_OK;
     }
-    if (result == PH_OK && is_local && !adding->allows_unclaimed) {
+    if (is_local && !adding->allows_unclaimed) {
         return ph_fail(
-            job.err, PH_EUNAVAILABLE,
+            job->err, PH_EUNAVAILABLE,
             "cannot claim the name %.100s in every datacenter: wait; or, if nobody adds it there, use `user add --force`",
-            ph_arena_strdup(job.arena, job.user));
+            ph_arena_strdup(job->arena, name));
     }
-    if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_HOLDERS, job.user, NULL, NULL) &&
-        ph_unclaimed_list(states, job.user, NULL, NULL) == 0) {
-        result = ph_account_prepare_name(&job);
-        if (result == PH_EUNAVAILABLE && is_local) {
-            return ph_fail(
-                job.err, result,
-                "%.100s was the name of a removed user, and cannot be added until every datacenter responds",
-                ph_arena_strdup(job.arena, job.user));
-        }
+    PH_TRY(ph_id_is_set(row.previous) ? ph_account_prepare_name(job, name) : PH_OK);
+    if (!is_local) {
+        return PH_OK;
     }
-    adding->is_unclaimed = is_local;
-    return result == PH_OK && is_local ? keep_apart(&job) : result;
+    /* A new id would end an alias or a group with this name. */
+    PH_TRY(ph_user_check_new(accounts, name, job->err));
+    adding->is_unclaimed = true;
+    return keep_apart(job, name);
 }
 
 int ph_user_adding_begin(struct ph_user_adding *adding)
@@ -83,37 +67,20 @@ int ph_user_adding_begin(struct ph_user_adding *adding)
     return PH_OK;
 }
 
-/* Reports whether keep_apart has given NAME its key. Otherwise no user was stored, and the name's present key is not a rival. */
-static bool is_kept_apart(const struct ph_account_job *job, struct ph_bytes name)
-{
-    struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
-    struct ph_unclaimed list[PH_UNCLAIMED_MAX];
-    const size_t count = ph_unclaimed_list(states, name, job->arena, list);
-    bool is_listed = false;
-    for (size_t i = 0; i < count; i++) {
-        is_listed |= ph_bytes_eq(list[i].key, ph_identity_key(states, name, job->arena));
-    }
-    return is_listed;
-}
-
 /* If the link fails before the new users have crossed it, another datacenter may yet give their names away. */
 int ph_user_adding_end(struct ph_user_adding *adding, int result)
 {
     const struct ph_admin *admin = adding->job.admin;
     struct ph_error cause = {0};
     int recorded = PH_OK;
-    if (!ph_name_claim_is_local(adding->claim) && (result == PH_OK || result == PH_EUNKNOWN_OUTCOME)) {
+    const bool is_claimed = !ph_name_claim_is_local(adding->claim);
+    if (is_claimed && (result == PH_OK || result == PH_EUNKNOWN_OUTCOME)) {
         adding->is_unclaimed = ph_name_claim_replicate(adding->claim, &cause) != PH_OK;
     }
-    for (size_t i = 0; recorded == PH_OK && adding->is_unclaimed && i < adding->count; i++) {
-        const struct ph_bytes name = adding->names[i];
-        const bool may_be_stored =
-            result == PH_OK || !ph_name_claim_is_local(adding->claim) || is_kept_apart(&adding->job, name);
-        if (adding->is_new[i] && may_be_stored &&
-            ph_store_user_check(admin->db, name, NULL) != PH_ENOTFOUND) {
-            recorded = ph_unclaimed_add(
-                admin->accounts, name,
-                ph_identity_key(ph_accounts_states(admin->accounts), name, adding->job.arena), &cause);
+    for (size_t i = 0; recorded == PH_OK && is_claimed && adding->is_unclaimed && i < adding->count; i++) {
+        const struct ph_id user = ph_user_id(admin->accounts, adding->names[i]);
+        if (adding->is_new[i] && ph_store_user_check(admin->db, user, NULL) != PH_ENOTFOUND) {
+            recorded = ph_unclaimed_add(admin->accounts, adding->names[i], user, &cause);
         }
     }
     if (result == PH_OK && recorded != PH_OK) {

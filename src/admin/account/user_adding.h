@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What surrounds the insertion of users: the claim on their names, and the removal of what earlier holders left.
+ * What surrounds the insertion of users: the claim on their names, and the wait until all servers know that they are free.
  * Threads: one thread begins and ends. Blocking: the store.
  */
 #ifndef PH_ADMIN_ACCOUNT_USER_ADDING_H
@@ -20,7 +20,8 @@ struct ph_user_adding {
     bool is_unclaimed; /* after the end: the caller warns the operator */
 };
 
-/* A name that already has a user is left alone. ph_user_adding_end must follow, also after a failure. */
+/* A name that already has a user is left alone. The others may get new ids, so call ph_user_id afterwards.
+ * ph_user_adding_end must follow, also after a failure. */
 int ph_user_adding_begin(struct ph_user_adding *adding) PH_MUST_USE;
 /* Returns RESULT, that of the insertion, or else its own error. */
 int ph_user_adding_end(struct ph_user_adding *adding, int result) PH_MUST_USE;

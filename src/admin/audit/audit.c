@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Builds audit records, and writes them to the store and the log. A stored record is the JSON object that `audit` lists. */
+/* Builds audit records, and writes them to the store and the log. A stored record is the JSON object that `audit` lists, with its ids. */
 #include "admin/audit/audit.h"
 
 #include <pthread.h>
@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "account/address.h"
 #include "account/user_name.h"
 #include "admin/core/operations-private.h"
 #include "auth/grant.h"
@@ -146,6 +147,83 @@ static void put_target(json_t *record, const struct ph_admin *admin, const char 
     json_object_set_new(record, "target", ph_op_string(name));
 }
 
+struct id_search {
+    json_t *ids;
+    struct ph_id (*id_of)(struct ph_bytes address, struct ph_arena *arena, void *ctx);
+    void *ctx;
+};
+
+static void add_id(const struct id_search *search, struct ph_bytes name)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_bytes address;
+    if (ph_bytes_find(name, '@') == name.len || ph_address_canonical(name, &arena, &address, NULL) != PH_OK) {
+        return;
+    }
+    const struct ph_id id = search->id_of(address, &arena, search->ctx);
+    if (!ph_bytes_eq(id.text, address)) {
+        json_object_setn_new(search->ids, (const char *)name.ptr, name.len, ph_op_string(id.text));
+    }
+}
+
+bool ph_audit_set_ids(json_t *record,
+                      struct ph_id (*id_of)(struct ph_bytes address, struct ph_arena *arena, void *ctx),
+                      void *ctx)
+{
+    json_auto_t *ids = json_object();
+    const struct id_search search = {ids, id_of, ctx};
+    const struct ph_bytes actor = ph_op_bytes_of(json_object_get(record, "actor"));
+    const json_t *users = json_object_get(record, "users");
+    const char *key;
+    json_t *value;
+    add_id(&search, ph_op_bytes_of(json_object_get(record, "target")));
+    if (ph_bytes_starts(actor, PH_BYTES("user:")) || ph_bytes_starts(actor, PH_BYTES("admin:"))) {
+        add_id(&search, ph_bytes_from(actor, ph_bytes_find(actor, ':') + 1));
+    }
+    json_object_foreach(json_object_get(record, "arguments"), key, value)
+    {
+        add_id(&search, ph_op_bytes_of(value));
+    }
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        add_id(&search, ph_op_bytes_of(json_array_get(users, i)));
+    }
+    ph_audit_hide_ids(record);
+    return json_object_size(ids) > 0 && json_object_set(record, "ids", ids) == 0;
+}
+
+struct ph_id ph_audit_id(const json_t *record, struct ph_bytes name)
+{
+    const json_t *ids = json_object_get(record, "ids");
+    return ids == NULL || name.len == 0
+               ? PH_NO_ID
+               : ph_id_stored(ph_op_bytes_of(json_object_getn(ids, (const char *)name.ptr, name.len)));
+}
+
+void ph_audit_hide_ids(json_t *record)
+{
+    (void)json_object_del(record, "ids");
+}
+
+bool ph_audit_is_addition(const json_t *record)
+{
+    const char *operation = ph_json_text_or_empty(record, "operation");
+    return (strcmp(operation, "user add") == 0 || strcmp(operation, "import user") == 0) &&
+           strcmp(ph_json_text_or_empty(record, "result"), ph_error_name(PH_OK)) == 0;
+}
+
+struct resolver {
+    const struct ph_admin *admin;
+    const struct ph_admin_request *request; /* NULL: addresses mean their present holders */
+};
+
+static struct ph_id resolve(struct ph_bytes address, struct ph_arena *arena, void *ctx)
+{
+    (void)arena;
+    const struct resolver *resolver = ctx;
+    return resolver->request == NULL ? ph_user_id(resolver->admin->accounts, address)
+                                     : ph_request_id(resolver->admin, resolver->request, address);
+}
+
 static void describe(const struct ph_admin *admin, const struct ph_admin_request *request,
                      enum ph_audit_type type, struct ph_audit_entry *entry)
 {
@@ -173,6 +251,7 @@ static void describe(const struct ph_admin *admin, const struct ph_admin_request
     put_text(record, "server", admin->audit->options.hostname);
     json_object_set_new(record, "arguments", ph_audit_arguments(request->operation, request->arguments));
     put_text(record, "result", "started");
+    (void)ph_audit_set_ids(record, resolve, &(struct resolver){admin, request});
 }
 
 /* Reports whether the session has sent this batch operation for the same mailbox within BATCH_MS of its last record. */
@@ -252,6 +331,9 @@ static void log_record(const struct ph_admin *admin, const struct ph_audit_entry
 static void finish(const struct ph_admin *admin, struct ph_audit_entry *entry, const char *result)
 {
     put_text(entry->record, "result", result);
+    if (ph_audit_is_addition(entry->record)) {
+        (void)ph_audit_set_ids(entry->record, resolve, &(struct resolver){admin, NULL});
+    }
     store(admin, entry);
     log_record(admin, entry);
     json_decref(entry->record);

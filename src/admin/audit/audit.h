@@ -50,6 +50,19 @@ void ph_audit_end(const struct ph_admin *admin, struct ph_audit_entry *entry, in
 void ph_audit_record(const struct ph_admin *admin, const struct ph_admin_request *request,
                      enum ph_audit_type type, int result);
 
+/* A record has addresses as they were. Its member "ids" maps each to the id that it stood for, unless that has the same text. */
+
+/* Returns the id for NAME, a text in RECORD, or nothing if it is omitted. For an actor, NAME is what follows the colon. */
+struct ph_id ph_audit_id(const json_t *record, struct ph_bytes name);
+/* Call it before RECORD is shown. */
+void ph_audit_hide_ids(json_t *record);
+/* Replaces the ids of RECORD with those that ID_OF returns for its canonical addresses. Reports whether it has any. */
+bool ph_audit_set_ids(json_t *record,
+                      struct ph_id (*id_of)(struct ph_bytes address, struct ph_arena *arena, void *ctx),
+                      void *ctx);
+/* Reports whether RECORD is of an operation that has added a user. It has the id that the user got. */
+bool ph_audit_is_addition(const json_t *record);
+
 /* Writes "unix:NAME" for the user who runs this process, or "unix:UID" if the user has no name. */
 void ph_audit_unix_actor(char out_actor[PH_AUDIT_ACTOR_BYTES]);
 /* Writes the actor of REQUEST. Returns the user who ran sudo, or NULL. */

@@ -18,15 +18,13 @@ static int add_queued(const struct ph_queue_message *message, const char *owner,
                       struct ph_error *err)
 {
     const struct finding *finding = ctx;
-    struct ph_arena arena;
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     (void)owner;
     (void)err;
-    ph_arena_init(&arena, 0);
-    if (ph_queued_user(finding->accounts, message, &arena, &user) && user.len > 0) {
-        json_object_setn_new(finding->users, (const char *)user.ptr, user.len, json_true());
+    if (ph_queued_user(finding->accounts, message, &user) && ph_id_is_set(user)) {
+        const struct ph_bytes name = ph_user_name(finding->accounts, user);
+        json_object_setn_new(finding->users, (const char *)name.ptr, name.len, json_true());
     }
-    ph_arena_fini(&arena);
     const bool may_be_local = (message->marks & (PH_QUEUE_UNEXPANDED | PH_QUEUE_ROUTED)) != 0;
     for (unsigned i = 0; may_be_local && i < message->recipient_count; i++) {
         json_object_set_new(finding->users, message->recipients[i].address, json_true());

@@ -28,19 +28,20 @@ int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domai
 
 struct filter {
     struct ph_operation *op;
-    int (*each)(struct ph_bytes user, void *ctx);
+    int (*each)(struct ph_id user, void *ctx);
 };
 
-static int pass_covered(struct ph_bytes user, void *ctx)
+static int pass_covered(struct ph_id user, void *ctx)
 {
     const struct filter *filter = ctx;
-    return ph_bytes_find(user, '@') < user.len && ph_grant_covers(filter->op->request->grant, user)
+    const struct ph_bytes address = ph_op_address(filter->op, user);
+    return ph_bytes_find(address, '@') < address.len && ph_grant_covers(filter->op->request->grant, address)
                ? filter->each(user, filter->op)
                : PH_OK;
 }
 
 int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes after,
-                    int (*each)(struct ph_bytes user, void *ctx))
+                    int (*each)(struct ph_id user, void *ctx))
 {
     if (domain.len > 0 || !ph_grant_is_limited(op->request->grant)) {
         return ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
@@ -62,7 +63,7 @@ int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_b
     return PH_OK;
 }
 
-int ph_op_each_selected_user(struct ph_operation *op, int (*each)(struct ph_bytes user, void *ctx))
+int ph_op_each_selected_user(struct ph_operation *op, int (*each)(struct ph_id user, void *ctx))
 {
     struct ph_bytes domain;
     struct ph_bytes after = {0};
@@ -108,12 +109,29 @@ int ph_op_run_selecting(struct ph_operation *op, const struct ph_op_declaration 
     return result;
 }
 
-int ph_op_group_user(struct ph_bytes user, void *ctx)
+struct grouping {
+    struct ph_accounts *accounts;
+    json_t *groups;
+};
+
+static int group_user(struct ph_id user, void *ctx)
 {
-    const struct ph_bytes domain = ph_domain_of(user);
-    json_t *users = json_object_getn(ctx, (const char *)domain.ptr, domain.len);
+    const struct grouping *grouping = ctx;
+    const struct ph_bytes domain = ph_domain_of(ph_user_name(grouping->accounts, user));
+    json_t *users =
+        domain.len == 0 ? NULL : json_object_getn(grouping->groups, (const char *)domain.ptr, domain.len);
     if (users != NULL) {
-        json_array_append_new(users, ph_op_string(user));
+        json_array_append_new(users, ph_op_string(user.text));
     }
     return PH_OK;
+}
+
+/* Without the account index, listing the users of one domain reads them all. So several domains share one list. */
+int ph_op_group_users(struct ph_accounts *accounts, json_t *groups, struct ph_error *err)
+{
+    const size_t count = json_object_size(groups);
+    const char *domain = count == 1 ? json_object_iter_key(json_object_iter(groups)) : "";
+    return count == 0 ? PH_OK
+                      : ph_user_list(accounts, ph_bytes_str(domain), group_user,
+                                     &(struct grouping){accounts, groups}, err);
 }

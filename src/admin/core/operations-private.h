@@ -5,6 +5,7 @@
 #ifndef PH_ADMIN_OPERATIONS_PRIVATE_H
 #define PH_ADMIN_OPERATIONS_PRIVATE_H
 
+#include "account/ids.h"
 #include "admin/core/operations.h"
 #include "base/arena.h"
 #include "base/wait.h"
@@ -19,6 +20,10 @@ struct ph_operation {
     struct ph_error *err;
     uint64_t told_ms;  /* when it was last time to say how far it is */
     bool is_rehearsal; /* its arguments are to be judged, for a task to come, and nothing done */
+    /* The request's account, if it may still be resolved again; otherwise NULL. */
+    struct ph_request_account *open_account;
+    struct ph_id user;      /* the first that was found; a change fails if it has ended meanwhile */
+    uint64_t user_since_us; /* from its row in the table of addresses */
 };
 
 typedef int ph_operation_run(struct ph_operation *op);
@@ -37,8 +42,24 @@ int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback,
 bool ph_op_flag(const struct ph_operation *op, const char *key);
 /* The argument KEY as a canonical user name, which need not exist. */
 int ph_op_user_name(struct ph_operation *op, const char *key, struct ph_bytes *out_name) PH_MUST_USE;
-/* The argument "user" in canonical form; PH_ENOTFOUND where there is no such user. */
-int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user) PH_MUST_USE;
+/* The account that the argument "user" names; PH_ENOTFOUND where there is no such user. */
+int ph_op_user(struct ph_operation *op, struct ph_id *out_user) PH_MUST_USE;
+/* The same for the argument KEY. */
+int ph_op_user_at(struct ph_operation *op, const char *key, struct ph_id *out_user) PH_MUST_USE;
+/* The same for a canonical ADDRESS. */
+int ph_op_find_user(struct ph_operation *op, struct ph_bytes address, struct ph_id *out_user) PH_MUST_USE;
+/* The same, but the lookup in the directory can rename the account and give its address to another entry. Then it returns PH_ECONFLICT
+ * with the new address, because the administrator may mean either. */
+int ph_op_find_same_user(struct ph_operation *op, struct ph_bytes address,
+                         struct ph_id *out_user) PH_MUST_USE;
+/* Call it after the operation has given ADDRESS another id. Returns that id. */
+struct ph_id ph_op_resolve_again(struct ph_operation *op, struct ph_bytes address);
+/* Returns the id that the canonical ADDRESS means in this operation. Nothing need have that id. */
+struct ph_id ph_op_id_of(const struct ph_operation *op, struct ph_bytes address);
+/* Each returns the present address of USER: as a view, as a C string in the arena, or as a new JSON string. */
+struct ph_bytes ph_op_address(const struct ph_operation *op, struct ph_id user);
+const char *ph_op_address_text(struct ph_operation *op, struct ph_id user);
+json_t *ph_op_address_json(const struct ph_operation *op, struct ph_id user);
 
 /* The id of a message: VALUE, or each of the list KEY, of 1 to MAX. */
 int ph_op_id(struct ph_operation *op, const json_t *value, struct ph_uuid *out_id) PH_MUST_USE;

@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/core/operations.h"
 
+#include "account/directory/directory.h"
 #include "account/user_name.h"
 #include "admin/core/declaration.h"
 #include "admin/core/operations-private.h"
 #include "admin/core/redaction.h"
+#include "auth/roles.h"
 #include "base/json.h"
+#include "base/local.h"
 #include "base/rfc3339.h"
 
 enum { TELL_MS = 1000 };
@@ -68,10 +71,100 @@ int ph_op_user_name(struct ph_operation *op, const char *key, struct ph_bytes *o
                            : result;
 }
 
-int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
+struct ph_id ph_request_id(const struct ph_admin *admin, const struct ph_admin_request *request,
+                           struct ph_bytes address)
 {
-    const int result = ph_op_user_name(op, "user", out_user);
-    return result == PH_OK ? ph_user_check(op->admin->accounts, *out_user, op->err) : result;
+    return ph_id_is_set(request->account.id) && ph_bytes_eq(request->account.address, address)
+               ? request->account.id
+               : ph_user_id(admin->accounts, address);
+}
+
+struct ph_id ph_op_id_of(const struct ph_operation *op, struct ph_bytes address)
+{
+    return ph_request_id(op->admin, op->request, address);
+}
+
+struct ph_id ph_op_resolve_again(struct ph_operation *op, struct ph_bytes address)
+{
+    const struct ph_id id = ph_id_copy(&op->arena, ph_user_id(op->admin->accounts, address));
+    if (op->open_account != NULL && ph_bytes_eq(op->open_account->address, address)) {
+        op->open_account->id = id;
+    }
+    return id;
+}
+
+/* The directory or another server has given the address to USER since the rights check. That check holds for USER too, unless USER
+ * is an administrator. */
+static bool may_take_successor(struct ph_operation *op, struct ph_id user)
+{
+    struct ph_role role;
+    return op->open_account != NULL && !ph_id_eq(op->user, op->open_account->id) &&
+           (op->request->grant == NULL || !ph_role_get(op->admin->accounts, user, &op->arena, &role));
+}
+
+int ph_op_find_user(struct ph_operation *op, struct ph_bytes address, struct ph_id *out_user)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_request_account *meant = &op->request->account;
+    PH_TRY(ph_user_find(accounts, address, &op->arena, out_user, op->err));
+    if (ph_id_is_set(meant->id) && ph_bytes_eq(meant->address, address) && !ph_id_eq(meant->id, *out_user)) {
+        if (!may_take_successor(op, *out_user)) {
+            return ph_fail(
+                op->err, PH_ECONFLICT,
+                "%.160s became another account during the command: check it, and repeat the command",
+                ph_arena_strdup(&op->arena, address));
+        }
+        op->open_account->id = *out_user;
+    }
+    if (!ph_id_is_set(op->user)) {
+        op->user = *out_user;
+        op->user_since_us = ph_address_row(ph_accounts_states(accounts), address).since_us;
+    }
+    return PH_OK;
+}
+
+int ph_op_find_same_user(struct ph_operation *op, struct ph_bytes address, struct ph_id *out_user)
+{
+    const struct ph_id meant = ph_op_id_of(op, address);
+    const int result = ph_op_find_user(op, address, out_user);
+    if ((result != PH_OK && result != PH_ENOTFOUND) || !ph_user_is_current(op->admin->accounts, meant) ||
+        ph_bytes_eq(ph_op_address(op, meant), address)) {
+        return result;
+    }
+    const char *successor = result == PH_OK ? ph_arena_printf(&op->arena, ", while %s is another account",
+                                                              ph_arena_strdup(&op->arena, address))
+                                            : "";
+    return ph_fail(op->err, PH_ECONFLICT,
+                   "%sthat account is now %s%s: repeat the command with the name you mean",
+                   ph_directory_client(op->admin->accounts) != NULL ? "the directory has changed, and " : "",
+                   ph_op_address_text(op, meant), successor);
+}
+
+int ph_op_user_at(struct ph_operation *op, const char *key, struct ph_id *out_user)
+{
+    struct ph_bytes address = {0};
+    PH_TRY(ph_op_user_name(op, key, &address));
+    return ph_op_find_user(op, address, out_user);
+}
+
+int ph_op_user(struct ph_operation *op, struct ph_id *out_user)
+{
+    return ph_op_user_at(op, "user", out_user);
+}
+
+struct ph_bytes ph_op_address(const struct ph_operation *op, struct ph_id user)
+{
+    return ph_user_name(op->admin->accounts, user);
+}
+
+const char *ph_op_address_text(struct ph_operation *op, struct ph_id user)
+{
+    return ph_arena_strdup(&op->arena, ph_op_address(op, user));
+}
+
+json_t *ph_op_address_json(const struct ph_operation *op, struct ph_id user)
+{
+    return ph_op_string(ph_op_address(op, user));
 }
 
 /* Takes the reference to ITEM. */

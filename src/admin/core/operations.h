@@ -17,6 +17,7 @@
 #include <jansson.h>
 
 #include "auth/auth.h"
+#include "base/id.h"
 #include "base/spool.h"
 #include "blob/segment/store.h"
 #include "delivery/delivery.h"
@@ -104,6 +105,12 @@ struct ph_admin {
     struct ph_problem_watch *problem_watch; /* admin/problems/watch.h; NULL: no server */
 };
 
+/* A canonical address, and the id that it stood for. */
+struct ph_request_account {
+    struct ph_bytes address;
+    struct ph_id id;
+};
+
 struct ph_admin_request {
     const char *operation;
     const json_t *arguments;  /* an object */
@@ -116,7 +123,14 @@ struct ph_admin_request {
     /* Set by an operation that holds the segments, which the admin socket releases when its connection ends. NULL: they are held
      * until the store is closed. */
     bool *holds_segments;
+    /* The account that the request acts on. ph_admin_run resolves it. A caller that has done so for the same address sets it, and the
+     * request then follows a rename, and fails after a removal. */
+    struct ph_request_account account;
 };
+
+/* Returns the id that the canonical ADDRESS means in REQUEST. */
+struct ph_id ph_request_id(const struct ph_admin *admin, const struct ph_admin_request *request,
+                           struct ph_bytes address);
 
 /* Where an answer goes. A failure ends the operation with that result. */
 struct ph_admin_sink {

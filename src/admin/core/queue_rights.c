@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/core/queue_rights.h"
 
-#include "base/local.h"
+#include "account/ids.h"
 #include "delivery/expand/queued_names.h"
 
 bool ph_op_queue_is_of_own_domain(const struct ph_grant *grant, struct ph_accounts *accounts,
@@ -42,9 +42,9 @@ bool ph_op_queue_is_visible(const struct ph_grant *grant, struct ph_accounts *ac
     if (ph_queue_account(message)[0] == '\0') {
         return ph_op_queue_count_own_recipients(grant, accounts, message) > 0;
     }
-    PH_LOCAL_ARENA(arena);
-    struct ph_bytes user = {0};
-    return ph_queued_owner(accounts, message, &arena, &user)
-               ? ph_grant_covers(grant, user)
-               : ph_grant_covers_at(grant, accounts, user, message->queued_us);
+    struct ph_id user = {0};
+    return ph_queued_owner(accounts, message, &user)
+               ? ph_grant_covers(grant, ph_user_name(accounts, user))
+               : ph_grant_covers_at(grant, accounts, ph_bytes_str(ph_queue_account(message)),
+                                    message->queued_us);
 }

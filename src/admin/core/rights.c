@@ -3,7 +3,7 @@
 
 #include "account/address.h"
 #include "account/domain_tenure.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "admin/core/declaration.h"
 #include "auth/credential/tokens.h"
 #include "base/local.h"
@@ -58,19 +58,17 @@ bool ph_grant_covers_at(const struct ph_grant *grant, struct ph_accounts *accoun
            (accounts == NULL || at_us >= ph_domain_tenure_start_us(accounts, domain));
 }
 
-bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes user,
-                             uint64_t at_us)
+bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts,
+                             struct ph_bytes address, struct ph_id user, uint64_t at_us)
 {
-    struct ph_account_states *states = ph_accounts_states(accounts);
     PH_LOCAL_ARENA(arena);
     struct ph_bytes name = {0};
-    if (ph_grant_is_limited(grant) && ph_address_canonical(user, &arena, &name, NULL) == PH_OK &&
-        ph_identity_is_vacant(states, name)) {
-        struct ph_former_holders former;
-        ph_identity_former(states, name, &arena, &former);
-        at_us = former.until_us < at_us ? former.until_us : at_us;
+    if (ph_grant_is_limited(grant) && ph_address_canonical(address, &arena, &name, NULL) == PH_OK) {
+        const struct ph_address_row row = ph_address_row(ph_accounts_states(accounts), name);
+        const bool has_left = !ph_id_eq(row.id, ph_id_is_set(user) ? user : ph_id_stored(name));
+        at_us = has_left && row.since_us < at_us ? row.since_us : at_us;
     }
-    return ph_grant_covers_at(grant, accounts, user, at_us);
+    return ph_grant_covers_at(grant, accounts, address, at_us);
 }
 
 bool ph_grant_is_foreign(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text)

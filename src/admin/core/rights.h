@@ -27,9 +27,10 @@ bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text);
 /* The same for a record of the Unix time AT_US, which must not be from an earlier customer of the domain (account/domain_tenure.h). */
 bool ph_grant_covers_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text,
                         uint64_t at_us);
-/* The same where USER names an account. An earlier customer's user can also occur in later records, such as those of queued mail. */
-bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes user,
-                             uint64_t at_us);
+/* The same for a record that has the account USER under ADDRESS. An earlier customer's user can also occur in later records, such as
+ * those of queued mail. USER is not set if the record omits the id. */
+bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts,
+                             struct ph_bytes address, struct ph_id user, uint64_t at_us);
 /* Reports whether TEXT is an address or a domain of this site that GRANT does not cover. A failed lookup counts as one. */
 bool ph_grant_is_foreign(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text);
 /* Reports whether GRANT allows everything that OTHER does. */

@@ -2,8 +2,9 @@
 #include "admin/core/subject.h"
 
 #include "account/address.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "base/local.h"
+#include "store/account/user.h"
 
 /* Besides addresses there are labels such as a Unix user, and names of James without a domain. */
 static struct ph_bytes canonical(struct ph_bytes text, struct ph_arena *arena)
@@ -19,26 +20,43 @@ static struct ph_bytes canonical(struct ph_bytes text, struct ph_arena *arena)
     return ph_bytes_str(lower);
 }
 
+static bool is_vacant(const struct ph_admin *admin, const struct ph_address_row *row)
+{
+    return ph_id_is_set(row->previous) && ph_store_user_check(admin->db, row->id, NULL) == PH_ENOTFOUND;
+}
+
+struct ph_id ph_op_latest_holder(const struct ph_admin *admin, struct ph_bytes address)
+{
+    const struct ph_address_row row = ph_address_row(ph_accounts_states(admin->accounts), address);
+    return is_vacant(admin, &row) ? row.previous : row.id;
+}
+
 struct ph_op_subject ph_op_subject_of(const struct ph_admin *admin, struct ph_bytes text,
                                       struct ph_arena *arena)
 {
-    struct ph_op_subject subject = {.states = ph_accounts_states(admin->accounts),
-                                    .name = canonical(text, arena)};
-    struct ph_bytes present;
-    if (ph_uuid_parse(text, &subject.id) != PH_OK) {
-        const struct ph_bytes key = ph_identity_latest(subject.states, subject.name, arena);
-        subject.id = ph_identity_id(key);
-        subject.name = ph_identity_find(subject.states, key, arena, &present) ? present : subject.name;
+    struct ph_op_subject subject = {.name = canonical(text, arena)};
+    if (ph_uuid_parse(text, &subject.id) == PH_OK) {
+        return subject;
+    }
+    const struct ph_address_row row = ph_address_row(ph_accounts_states(admin->accounts), subject.name);
+    const bool is_held = !is_vacant(admin, &row);
+    subject.user = is_held ? row.id : row.previous;
+    subject.id = ph_id_uuid(subject.user);
+    subject.since_us = is_held && ph_id_eq(row.previous, row.id) ? row.since_us : 0;
+    if (ph_user_is_current(admin->accounts, subject.user)) {
+        subject.name = ph_user_name(admin->accounts, subject.user);
     }
     return subject;
 }
 
-bool ph_op_subject_had(const struct ph_op_subject *subject, struct ph_bytes name, uint64_t at_us,
-                       bool is_addition)
+bool ph_op_subject_had(const struct ph_op_subject *subject, struct ph_bytes name, struct ph_id user,
+                       uint64_t at_us)
 {
     PH_LOCAL_ARENA(arena);
-    name = canonical(name, &arena);
-    const struct ph_holder holder = ph_identity_at(subject->states, name, at_us, &arena);
-    const struct ph_uuid id = ph_identity_id(holder.is_vacant && is_addition ? holder.next_key : holder.key);
+    user = ph_id_is_set(user) ? user : ph_id_stored(canonical(name, &arena));
+    if (ph_id_is_set(subject->user)) {
+        return ph_id_eq(user, subject->user) && at_us >= subject->since_us;
+    }
+    const struct ph_uuid id = ph_id_uuid(user);
     return ph_uuid_eq(&id, &subject->id);
 }

@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "account/holds.h"
+#include "account/ids.h"
 #include "admin/core/operations.h"
 #include "base/map.h"
 #include "mailbox/hidden.h"
@@ -19,6 +20,7 @@ struct name {
 
 struct measuring {
     struct ph_db *db;
+    struct ph_accounts *accounts;
     struct ph_arena arena;
     struct ph_map seen; /* users and domains; several holds may apply to each */
     struct ph_held_mail held;
@@ -42,36 +44,37 @@ static bool is_new(struct measuring *measuring, struct ph_bytes text)
     return true;
 }
 
-static int add_user(struct ph_bytes user, void *ctx)
+static int add_user(struct ph_id user, void *ctx)
 {
     struct measuring *measuring = ctx;
     struct ph_held_mail *held = &measuring->held;
     struct ph_usage usage = {0};
     const int result =
-        is_new(measuring, user)
+        is_new(measuring, user.text)
             ? ph_store_usage_of_user(measuring->db, ph_hidden_user(user, PH_HIDDEN_VAULT, &measuring->arena),
                                      &usage, &measuring->error)
             : PH_OK;
     held->bytes += usage.octets;
     if (usage.octets > held->largest_bytes) {
         held->largest_bytes = usage.octets;
-        (void)snprintf(held->largest, sizeof held->largest, "%.*s", (int)user.len, (const char *)user.ptr);
+        const struct ph_bytes address = ph_user_name(measuring->accounts, user);
+        (void)snprintf(held->largest, sizeof held->largest, "%.*s", (int)address.len,
+                       (const char *)address.ptr);
     }
     return result;
 }
 
 static void measure(const struct ph_admin *admin, struct ph_held_mail *held)
 {
-    struct measuring measuring = {.db = admin->db};
+    struct measuring measuring = {.db = admin->db, .accounts = admin->accounts};
     int result = PH_OK;
     ph_arena_init(&measuring.arena, 0);
     measuring.seen.arena = &measuring.arena;
-    for (const struct ph_legal_hold *hold = ph_holds_of(admin->accounts, PH_BYTES(""), &measuring.arena);
+    for (const struct ph_legal_hold *hold = ph_holds_of(admin->accounts, PH_NO_ID, &measuring.arena);
          result == PH_OK && hold != NULL; hold = hold->next) {
-        const struct ph_bytes name =
-            ph_hold_name(ph_accounts_states(admin->accounts), hold->subject, &measuring.arena);
-        if (ph_bytes_find(name, '@') < name.len) {
-            result = add_user(name, &measuring);
+        const struct ph_bytes name = ph_hold_name(ph_accounts_states(admin->accounts), hold->subject);
+        if (ph_id_is_set(ph_hold_user(hold->subject))) {
+            result = add_user(ph_hold_user(hold->subject), &measuring);
         } else if (name.len > 0 && is_new(&measuring, name)) {
             result = ph_user_list(admin->accounts, name, add_user, &measuring, &measuring.error);
         }

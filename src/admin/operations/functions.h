@@ -24,10 +24,8 @@ void ph_op_warn(struct ph_operation *op, const char *warning);
 const char *ph_op_password_warning(struct ph_operation *op, struct ph_bytes password);
 /* Reports whether TARGET is an address of a local domain that no user, alias or group has. */
 bool ph_op_is_missing_target(struct ph_operation *op, struct ph_bytes target);
-/* Returns a warning if mappings or rules apply to the new USER, or if mail was left under the name; else NULL. */
-const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes user);
-/* Returns a warning if ADDRESS has no members, but rights that a new group would get; else NULL. */
-const char *ph_op_group_rights_warning(struct ph_operation *op, struct ph_bytes address);
+/* Returns a warning if mappings or rules apply to the new user at ADDRESS, or if mail was left under the name; else NULL. */
+const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes address);
 /* check_accounts.c: the part of `check` that concerns accounts. It adds to "found" and "repaired" in the result. */
 ph_operation_run ph_op_check_accounts, ph_op_check_mappings;
 /* next_hop.c. Lists the local domains in which no address has a route, as the keys of "unrouted_domains". */
@@ -39,7 +37,7 @@ int ph_op_next_hop(struct ph_operation *op, const char *sender, struct ph_bytes 
 ph_operation_run ph_op_ldap_lookup, ph_op_ldap_link;
 /* quota.c */
 ph_operation_run ph_op_quota_set, ph_op_quota_list, ph_op_quota_show, ph_op_quota_limits;
-/* Removes the limits of a user or a domain that is being removed. */
+/* Removes the limits of NAME, a domain or the text of a user's id. */
 int ph_op_quota_remove(struct ph_operation *op, enum ph_quota_scope scope, struct ph_bytes name) PH_MUST_USE;
 /* import.c */
 ph_operation_run ph_op_import_begin, ph_op_import_put, ph_op_import_look, ph_op_import_sweep,
@@ -150,11 +148,12 @@ json_t *ph_op_mailbox_string(const struct ph_operation *op, struct ph_bytes name
 /* The owner of the selected mail: a user (an address), a domain (a name without @), or the site ("all"). */
 struct ph_op_whose {
     enum ph_quota_scope scope;
-    struct ph_bytes name; /* canonical; empty for the site */
+    struct ph_bytes name; /* the canonical address or domain; empty for the site */
+    struct ph_id user;    /* not set for a domain or the site */
 };
 struct ph_quota;
-/* Returns the usage and the limits of USER, as `quota show` lists them. */
-json_t *ph_op_quota_item(struct ph_bytes user, const struct ph_quota *quota);
+/* Returns the usage and the limits of the user at ADDRESS, as `quota show` lists them. */
+json_t *ph_op_quota_item(struct ph_bytes address, const struct ph_quota *quota);
 /* PH_ENOTFOUND: no such user or domain. */
 int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text,
                      struct ph_op_whose *out_whose) PH_MUST_USE;

@@ -116,15 +116,16 @@ static int check_domains(const struct ph_admin *admin, const struct ph_admin_req
 
 /* ---- The accounts of administrators ---- */
 
-static bool is_wider(const struct ph_admin *admin, const struct ph_grant *grant, struct ph_bytes user,
-                     struct ph_arena *arena)
+static bool is_wider(const struct ph_admin *admin, const struct ph_admin_request *request,
+                     struct ph_bytes user, struct ph_arena *arena)
 {
     struct ph_role role;
     /* Rules accept an address in angle brackets, and with a final dot. */
     user = ph_without_brackets(ph_bytes_trim(user));
     user.len -= user.len > 0 && user.ptr[user.len - 1] == '.' ? 1 : 0;
     return ph_user_canonical(admin->accounts, user, arena, &user, NULL) == PH_OK &&
-           ph_role_get(admin->accounts, user, arena, &role) && !ph_grant_includes(grant, &role.grant);
+           ph_role_get(admin->accounts, ph_request_id(admin, request, user), arena, &role) &&
+           !ph_grant_includes(request->grant, &role.grant);
 }
 
 static bool has_wider_user(const struct ph_admin *admin, const struct ph_grant *grant, struct ph_bytes domain,
@@ -133,7 +134,7 @@ static bool has_wider_user(const struct ph_admin *admin, const struct ph_grant *
     const struct ph_administrator *one = ph_domain_canonical(domain, arena, &domain, NULL) == PH_OK
                                              ? ph_roles_list(admin->accounts, arena)
                                              : NULL;
-    while (one != NULL && (!ph_bytes_eq(ph_grant_domain_of(one->user), domain) ||
+    while (one != NULL && (!ph_bytes_eq(ph_grant_domain_of(one->address), domain) ||
                            ph_grant_includes(grant, &one->role.grant))) {
         one = one->next;
     }
@@ -151,7 +152,7 @@ static int check_role(const struct ph_admin *admin, const struct ph_admin_reques
     const json_t *domain = json_object_get(request->arguments, "domain");
     PH_LOCAL_ARENA(arena);
     const bool is_refused = user != NULL
-                                ? is_wider(admin, request->grant, ph_op_bytes_of(user), &arena)
+                                ? is_wider(admin, request, ph_op_bytes_of(user), &arena)
                                 : has_wider_user(admin, request->grant, ph_op_bytes_of(domain), &arena);
     return is_refused ? ph_fail(err, PH_EDENIED, "%s: %s an administrator with rights that you lack",
                                 request->operation, user != NULL ? "the user is" : "the domain has")
@@ -172,9 +173,10 @@ static int check_own_factor(const struct ph_admin *admin, const struct ph_admin_
     }
     PH_LOCAL_ARENA(arena);
     struct ph_bytes user = ph_op_bytes_of(json_object_get(request->arguments, "user"));
-    const bool is_refused = ph_user_canonical(admin->accounts, user, &arena, &user, NULL) == PH_OK &&
-                            ph_bytes_eq(user, ph_bytes_from(actor, prefix.len)) &&
-                            ph_second_factor_of(admin->accounts, user) != PH_SECOND_FACTOR_NONE;
+    const bool is_refused =
+        ph_user_canonical(admin->accounts, user, &arena, &user, NULL) == PH_OK &&
+        ph_bytes_eq(user, ph_bytes_from(actor, prefix.len)) &&
+        ph_second_factor_of(admin->accounts, ph_request_id(admin, request, user)) != PH_SECOND_FACTOR_NONE;
     return is_refused ? ph_fail(err, PH_EDENIED,
                                 "%s: your own account has a second factor; use the form that asks for your "
                                 "current password, or ask another administrator",
@@ -192,17 +194,17 @@ static bool is_suspended(const struct ph_admin *admin, struct ph_bytes name, str
 }
 
 /* A user or an alias with the name of a subaddress would get that part of the administrator's mail. */
-static bool is_subaddress_of_wider(const struct ph_admin *admin, const struct ph_grant *grant,
+static bool is_subaddress_of_wider(const struct ph_admin *admin, const struct ph_admin_request *request,
                                    struct ph_bytes name, struct ph_arena *arena)
 {
     const size_t tag = ph_bytes_find(name, (uint8_t)admin->subaddress_separator);
     return tag < ph_bytes_find(name, '@') &&
-           is_wider(admin, grant, ph_address_join(ph_bytes_first(name, tag), ph_grant_domain_of(name), arena),
-                    arena);
+           is_wider(admin, request,
+                    ph_address_join(ph_bytes_first(name, tag), ph_grant_domain_of(name), arena), arena);
 }
 
 /* The alias that a rename has left still gets the administrator's mail, such as that which resets a password elsewhere. */
-static bool is_old_name_of_wider(const struct ph_admin *admin, const struct ph_grant *grant,
+static bool is_old_name_of_wider(const struct ph_admin *admin, const struct ph_admin_request *request,
                                  struct ph_bytes name, struct ph_arena *arena)
 {
     if (ph_address_canonical(ph_without_brackets(ph_bytes_trim(name)), arena, &name, NULL) != PH_OK) {
@@ -210,13 +212,13 @@ static bool is_old_name_of_wider(const struct ph_admin *admin, const struct ph_g
     }
     name = ph_policy_base_address(name, admin->subaddress_separator, arena);
     return ph_user_follow_rename(admin->accounts, &name, arena, &(struct ph_error){0}) != PH_OK ||
-           is_wider(admin, grant, name, arena);
+           is_wider(admin, request, name, arena);
 }
 
 /* How much mail an operation reaches through one of its names. */
 enum reach { REACHES_NOBODY, REACHES_THE_USER, REACHES_EVERY_USER };
 
-static const char *refusal_of(const struct ph_admin *admin, const struct ph_grant *grant,
+static const char *refusal_of(const struct ph_admin *admin, const struct ph_admin_request *request,
                               struct ph_bytes name, enum reach reach)
 {
     const char *refusal = NULL;
@@ -225,12 +227,12 @@ static const char *refusal_of(const struct ph_admin *admin, const struct ph_gran
     const bool is_domain = at == 0 || at == ph_bytes_trim(name).len;
     if (is_suspended(admin, name, &arena)) {
         refusal = "the domain is suspended";
-    } else if (reach != REACHES_NOBODY &&
-               (is_wider(admin, grant, name, &arena) || is_subaddress_of_wider(admin, grant, name, &arena) ||
-                is_old_name_of_wider(admin, grant, name, &arena))) {
+    } else if (reach != REACHES_NOBODY && (is_wider(admin, request, name, &arena) ||
+                                           is_subaddress_of_wider(admin, request, name, &arena) ||
+                                           is_old_name_of_wider(admin, request, name, &arena))) {
         refusal = "the user is an administrator with rights that you lack";
     } else if (reach == REACHES_EVERY_USER && is_domain &&
-               has_wider_user(admin, grant, ph_grant_domain_of(name), &arena)) {
+               has_wider_user(admin, request->grant, ph_grant_domain_of(name), &arena)) {
         refusal = "the domain has an administrator with rights that you lack, whose mail this would include";
     }
     return refusal;
@@ -239,7 +241,9 @@ static const char *refusal_of(const struct ph_admin *admin, const struct ph_gran
 const char *ph_admin_mail_refusal(const struct ph_admin *admin, const struct ph_grant *grant,
                                   struct ph_bytes address)
 {
-    return ph_grant_is_limited(grant) ? refusal_of(admin, grant, address, REACHES_THE_USER) : NULL;
+    return ph_grant_is_limited(grant)
+               ? refusal_of(admin, &(struct ph_admin_request){.grant = grant}, address, REACHES_THE_USER)
+               : NULL;
 }
 
 static struct ph_bytes argument(const struct ph_admin_request *request, const char *key)
@@ -282,7 +286,7 @@ static int check_closed(const struct ph_admin *admin, const struct ph_admin_requ
         const bool is_name = ph_op_has_trait(declaration, key, PH_OP_NAME);
         for (size_t i = 0; is_name && refusal == NULL && i < count; i++) {
             const json_t *name = json_is_array(value) ? json_array_get(value, i) : value;
-            refusal = refusal_of(admin, request->grant, ph_op_bytes_of(name), reach_of(request, value));
+            refusal = refusal_of(admin, request, ph_op_bytes_of(name), reach_of(request, value));
         }
     }
     return refusal == NULL ? PH_OK : ph_fail(err, PH_EDENIED, "%s: %s", request->operation, refusal);

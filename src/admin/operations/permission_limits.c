@@ -2,7 +2,7 @@
 #include "admin/operations/permission_limits.h"
 
 #include "account/address.h"
-#include "account/unclaimed.h"
+#include "account/domain_settings.h"
 #include "account/user_name.h"
 #include "admin/account/group_reach.h"
 #include "admin/core/operations-private.h"
@@ -50,7 +50,7 @@ static int check_quota(struct check *check, const char *key)
         return refuse(check, "the quota of a domain");
     }
     PH_TRY(ph_address_canonical(user, &check->arena, &user, check->err));
-    PH_TRY(ph_store_quota_limits_get(check->admin->db, user, limits, check->err));
+    PH_TRY(ph_store_quota_limits_get(check->admin->db, PH_NO_ID, ph_domain_of(user), limits, check->err));
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         uint64_t max = 0;
         if (ph_op_quota_parse(argument(check, keys[type]), type, &max) && max > ceiling_of(limits, type)) {
@@ -67,11 +67,11 @@ static int check_new_quota(struct check *check, const char *key)
     struct ph_quota_limits limits[2][PH_QUOTA_SCOPE_COUNT] = {0};
     for (size_t i = 0; i < 2; i++) {
         struct ph_bytes name = {0};
-        if (ph_address_canonical(argument(check, keys[i]), &check->arena, &name, NULL) != PH_OK ||
-            ph_account_check_settled(check->admin->accounts, name, NULL) != PH_OK) {
-            return PH_OK; /* the operation reports an invalid name, and completes an interrupted rename */
+        if (ph_address_canonical(argument(check, keys[i]), &check->arena, &name, NULL) != PH_OK) {
+            return PH_OK; /* the operation reports an invalid name */
         }
-        PH_TRY(ph_store_quota_limits_get(check->admin->db, name, limits[i], check->err));
+        PH_TRY(
+            ph_store_quota_limits_get(check->admin->db, PH_NO_ID, ph_domain_of(name), limits[i], check->err));
     }
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (ceiling_of(limits[1], type) > ceiling_of(limits[0], type)) {
@@ -164,7 +164,7 @@ static int check_departure(struct check *check, const char *key)
         new_name = PH_BYTES("");
     }
     return ph_user_canonical(check->admin->accounts, argument(check, key), job.arena, &user, NULL) == PH_OK
-               ? ph_rules_check_departure(&job, user, new_name)
+               ? ph_rules_check_departure(&job, ph_request_id(check->admin, check->request, user), new_name)
                : PH_OK;
 }
 

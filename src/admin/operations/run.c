@@ -5,9 +5,10 @@
 
 #include "account/address.h"
 #include "account/lost_writes.h"
-#include "account/name_guard.h"
 #include "account/old_names.h"
+#include "account/unclaimed.h"
 #include "account/user_name.h"
+#include "admin/account/account_data.h"
 #include "admin/audit/audit.h"
 #include "admin/core/declaration.h"
 #include "admin/core/narrowing.h"
@@ -39,35 +40,62 @@ static int check_empty_arguments(const struct ph_op_declaration *declaration, st
     return PH_OK;
 }
 
-static bool claims_names(const struct ph_op_declaration *declaration)
+static const char *account_key(const struct ph_op_declaration *declaration, const json_t *arguments)
 {
-    const char *name = declaration->name;
-    return strcmp(name, "user add") == 0 || strcmp(name, "user remove") == 0 ||
-           strcmp(name, "user rename") == 0;
+    const struct ph_op_argument *first = ph_op_first_with(declaration, PH_OP_NAME);
+    return first == NULL || json_object_get(arguments, "user") != NULL ? "user" : first->key;
 }
 
-/* A setting that is changed during a rename or a removal would stay with the name. A command that controls access decides for itself
- * what to do with a name that is not settled. */
-static int guard_names(const struct ph_op_declaration *declaration, struct ph_operation *op,
-                       struct ph_name_guard *guard)
+/* Other arguments than "user" can also be a domain or "all", which look like the name of one of James's users. */
+struct ph_request_account ph_admin_resolve(const struct ph_admin *admin, const char *operation,
+                                           const json_t *arguments, struct ph_arena *arena)
 {
-    if ((declaration->flags & (PH_OP_EXEMPT | PH_OP_READS)) != 0 || op->admin->accounts == NULL ||
-        claims_names(declaration)) {
+    const struct ph_op_declaration *declaration = ph_op_declaration(operation);
+    struct ph_bytes address = {0};
+    if (declaration == NULL || admin->accounts == NULL) {
+        return (struct ph_request_account){0};
+    }
+    const char *key = account_key(declaration, arguments);
+    const struct ph_bytes text = ph_op_bytes_of(json_object_get(arguments, key));
+    const int result = strcmp(key, "user") == 0
+                           ? ph_user_canonical(admin->accounts, text, arena, &address, NULL)
+                           : ph_address_canonical(text, arena, &address, NULL);
+    address = result == PH_OK ? ph_arena_bytes(arena, address) : PH_BYTES("");
+    return (struct ph_request_account){address,
+                                       address.len > 0 ? ph_user_id(admin->accounts, address) : PH_NO_ID};
+}
+
+static bool is_change(const struct ph_op_declaration *declaration)
+{
+    return (declaration->flags & (PH_OP_EXEMPT | PH_OP_READS)) == 0;
+}
+
+/* The commands that add or rename a user, or that control access, decide for themselves what to do with an account that is not settled. */
+static int check_account(const struct ph_op_declaration *declaration, struct ph_operation *op)
+{
+    const struct ph_id id = op->request->account.id;
+    if (ph_id_is_set(id) && op->open_account == NULL && !ph_user_is_current(op->admin->accounts, id)) {
+        return ph_fail(op->err, PH_ENOTFOUND, "%.160s was removed", ph_op_address_text(op, id));
+    }
+    const bool decides = (declaration->flags & PH_OP_CONTROLS) != 0 ||
+                         strcmp(declaration->name, "user add") == 0 ||
+                         strcmp(declaration->name, "user rename") == 0;
+    return ph_id_is_set(id) && is_change(declaration) && !decides
+               ? ph_account_check_settled(op->admin->accounts, id, op->err)
+               : PH_OK;
+}
+
+/* What was written under an id that has ended does no harm, but has no effect either. A failed poll does not undo the change. */
+static int check_not_removed(const struct ph_op_declaration *declaration, struct ph_operation *op)
+{
+    if (!ph_id_is_set(op->user) || !is_change(declaration)) {
         return PH_OK;
     }
-    const bool controls = (declaration->flags & PH_OP_CONTROLS) != 0;
-    for (size_t i = 0; i < declaration->argument_count; i++) {
-        const struct ph_op_argument *row = &declaration->arguments[i];
-        const bool is_name = row->key != NULL && (row->traits & PH_OP_PLAIN) == 0;
-        const char *text =
-            is_name ? json_string_value(json_object_get(op->request->arguments, row->key)) : NULL;
-        struct ph_bytes name;
-        if (text != NULL && ph_address_canonical(ph_bytes_str(text), &op->arena, &name, NULL) == PH_OK) {
-            const int result = ph_name_guard_add(guard, name, controls ? NULL : op->err);
-            PH_TRY(controls ? PH_OK : result);
-        }
-    }
-    return PH_OK;
+    (void)!ph_account_learn_changes(op->admin, &(struct ph_error){0});
+    return ph_id_survives(ph_accounts_states(op->admin->accounts), op->user, op->user_since_us)
+               ? PH_OK
+               : ph_fail(op->err, PH_ENOTFOUND, "%.160s was removed during the command",
+                         ph_op_address_text(op, op->user));
 }
 
 /* These complete a rename, keep its old name working, or retire that name. */
@@ -86,7 +114,9 @@ static const char *explain_old_name(const struct ph_op_declaration *declaration,
         ph_op_bytes_of(first != NULL ? first : json_object_get(op->request->arguments, "domain"));
     struct ph_bytes name = {0};
     struct ph_bytes domain = {0};
-    if (!ph_account_state_is_used(ph_accounts_states(accounts), PH_ACCOUNT_RENAMED) ||
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    if ((!ph_account_state_is_used(states, PH_DOMAIN_RENAMED) &&
+         !ph_account_state_is_used(states, PH_ACCOUNT_NAME)) ||
         means_old_names(declaration->name) ||
         ph_domain_canonical(ph_grant_domain_of(given), &op->arena, &domain, NULL) != PH_OK) {
         return NULL;
@@ -98,7 +128,7 @@ static const char *explain_old_name(const struct ph_op_declaration *declaration,
             !ph_bytes_eq(user, name)) {
             domain = name;
             present = user;
-        } else if (present.len > 0 && ph_user_check(accounts, name, NULL) == PH_OK) {
+        } else if (present.len > 0 && ph_user_check(accounts, ph_op_id_of(op, name), NULL) == PH_OK) {
             return NULL;
         }
     }
@@ -138,7 +168,7 @@ static int run_function(const struct ph_op_declaration *declaration, struct ph_o
     const int result = run_on_all_mail(declaration, op);
     if (result == PH_OK) {
         ph_op_report_ended_links(op, links);
-        ph_op_warn(op, (declaration->flags & (PH_OP_EXEMPT | PH_OP_READS)) == 0 ? old_name : NULL);
+        ph_op_warn(op, is_change(declaration) ? old_name : NULL);
     } else if (result == PH_ENOTFOUND && old_name != NULL && op->err != NULL) {
         (void)ph_fail(op->err, result, "%.100s; %s", ph_arena_strdup(&op->arena, ph_bytes_str(op->err->text)),
                       old_name);
@@ -188,9 +218,10 @@ static void redact_answer(struct ph_operation *op, int result)
     }
 }
 
+/* IS_FIXED: the caller has resolved the request's account. */
 static int run(struct ph_admin *admin, const struct ph_op_declaration *declaration,
-               const struct ph_admin_request *request, const struct ph_admin_sink *sink, json_t **out_result,
-               struct ph_error *err)
+               struct ph_admin_request *request, bool is_fixed, const struct ph_admin_sink *sink,
+               json_t **out_result, struct ph_error *err)
 {
     struct ph_operation op = {
         .admin = admin,
@@ -199,6 +230,7 @@ static int run(struct ph_admin *admin, const struct ph_op_declaration *declarati
         .result = json_object(),
         .err = err,
         .told_ms = ph_mono_ms(admin->clock),
+        .open_account = is_fixed ? NULL : &request->account,
     };
     ph_arena_init(&op.arena, 0);
     uint64_t began_us = ph_mono_us(admin->clock);
@@ -209,11 +241,9 @@ static int run(struct ph_admin *admin, const struct ph_op_declaration *declarati
     int result = ph_admin_check(admin, request, err);
     result = result == PH_OK ? ph_op_check_standby(&op) : result;
     result = result == PH_OK ? check_empty_arguments(declaration, &op) : result;
-    struct ph_name_guard guard;
-    ph_name_guard_begin(&guard, admin->accounts, &op.arena);
-    result = result == PH_OK ? guard_names(declaration, &op, &guard) : result;
+    result = result == PH_OK ? check_account(declaration, &op) : result;
     result = result == PH_OK ? run_in_turn(declaration, &op) : result;
-    result = ph_name_guard_end(&guard, result, err);
+    result = result == PH_OK ? check_not_removed(declaration, &op) : result;
     ph_audit_end(admin, &entry, result, op.result);
     if (ph_grant_is_limited(request->grant)) {
         redact_answer(&op, result);
@@ -264,9 +294,24 @@ int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
     }
     json_auto_t *arguments = NULL;
     PH_TRY(respell(admin, declaration, request->arguments, &arguments, err));
-    struct ph_admin_request respelled = *request;
-    respelled.arguments = arguments;
-    return run(admin, declaration, arguments != NULL ? &respelled : request, sink, out_result, err);
+    PH_LOCAL_ARENA(arena);
+    struct ph_admin_request resolved = *request;
+    resolved.arguments = arguments != NULL ? arguments : request->arguments;
+    resolved.account = ph_admin_resolve(admin, request->operation, resolved.arguments, &arena);
+    const bool is_fixed =
+        ph_id_is_set(request->account.id) && ph_bytes_eq(request->account.address, resolved.account.address);
+    if (is_fixed) {
+        resolved.account = (struct ph_request_account){ph_user_name(admin->accounts, request->account.id),
+                                                       request->account.id};
+    }
+    /* The rights check goes by the present address. */
+    if (is_fixed && !ph_bytes_eq(resolved.account.address, request->account.address)) {
+        arguments = arguments != NULL ? arguments : json_deep_copy(request->arguments);
+        json_object_set_new(arguments, account_key(declaration, arguments),
+                            ph_op_string(resolved.account.address));
+        resolved.arguments = arguments;
+    }
+    return run(admin, declaration, &resolved, is_fixed, sink, out_result, err);
 }
 
 static int no_item(void *ctx, json_t *item, struct ph_error *err)

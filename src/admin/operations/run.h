@@ -16,6 +16,10 @@
 int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
                  const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err) PH_MUST_USE;
 
+/* Resolves the account that OPERATION with ARGUMENTS acts on, in ARENA. It need not exist. The id is not set if they name none. */
+struct ph_request_account ph_admin_resolve(const struct ph_admin *admin, const char *operation,
+                                           const json_t *arguments, struct ph_arena *arena);
+
 /* Checks that OPERATION can run as a task, and would start with ARGUMENTS. It fails as the operation would, and with PH_EINVALID
  * for an argument that the operation would ignore. */
 int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_t *arguments,

@@ -205,8 +205,8 @@ void ph_problem_mail_run(struct ph_problem_mail *mail, const struct ph_problem_m
              options->mails_customers ? ph_roles_list(options->admin->accounts, &arena) : NULL;
          one != NULL; one = one->next) {
         if (is_customer(options->admin, one)) {
-            serve(mail, &run, (struct recipient){ph_arena_strdup(&arena, one->user), &one->role.grant}, kept,
-                  &arena);
+            serve(mail, &run, (struct recipient){ph_arena_strdup(&arena, one->address), &one->role.grant},
+                  kept, &arena);
         }
     }
     for (void *at = json_object_iter(mail->stored), *next; at != NULL && !run.is_partial; at = next) {

@@ -34,7 +34,7 @@ static int take_row(const struct ph_record_entry *entry, void *rows)
 
 int ph_problem_rows_read(struct ph_db *db, json_t *rows, struct ph_error *err)
 {
-    return ph_records_list(db, PH_RECORD_PROBLEMS, PH_BYTES(""), PH_BYTES(PREFIX), take_row, rows, err);
+    return ph_records_list(db, PH_RECORD_PROBLEMS, PH_NO_ID, PH_BYTES(PREFIX), take_row, rows, err);
 }
 
 /* Writes VALUE, which expires after SECONDS unless that is 0. A NULL VALUE removes the row. */
@@ -51,9 +51,9 @@ static int write_row(struct ph_db *db, const char *key, const json_t *value, uns
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     if (seconds > 0) {
-        ph_record_put_expiring(db, &plan, PH_RECORD_PROBLEMS, PH_BYTES(""), &entry, seconds);
+        ph_record_put_expiring(db, &plan, PH_RECORD_PROBLEMS, PH_NO_ID, &entry, seconds);
     } else {
-        ph_record_set(&plan, PH_RECORD_PROBLEMS, PH_BYTES(""), entry.key, entry.value);
+        ph_record_set(&plan, PH_RECORD_PROBLEMS, PH_NO_ID, entry.key, entry.value);
     }
     const int result = ph_db_apply(db, &plan, err);
     ph_arena_fini(&arena);
@@ -88,8 +88,7 @@ const char *ph_problem_ledger_key(const char *address, bool is_customer, struct 
 
 int ph_problem_ledgers_read(struct ph_db *db, json_t *ledgers, struct ph_error *err)
 {
-    return ph_records_list(db, PH_RECORD_PROBLEMS, PH_BYTES(""), PH_BYTES(LEDGER_PREFIX), take_row, ledgers,
-                           err);
+    return ph_records_list(db, PH_RECORD_PROBLEMS, PH_NO_ID, PH_BYTES(LEDGER_PREFIX), take_row, ledgers, err);
 }
 
 int ph_problem_ledger_write(struct ph_db *db, const char *key, const json_t *ledger, struct ph_error *err)
@@ -130,8 +129,8 @@ static int take_accepted(const struct ph_record_entry *entry, void *ctx)
 int ph_problem_accepted_load(const struct ph_admin *admin, struct ph_error *err)
 {
     PH_LOCAL_BUF(ids, SIZE_MAX / 2);
-    PH_TRY(ph_records_list(admin->db, PH_RECORD_PROBLEMS, PH_BYTES(""), PH_BYTES(ACCEPTED_PREFIX),
-                           take_accepted, &(struct accepted){admin->log, &ids}, err));
+    PH_TRY(ph_records_list(admin->db, PH_RECORD_PROBLEMS, PH_NO_ID, PH_BYTES(ACCEPTED_PREFIX), take_accepted,
+                           &(struct accepted){admin->log, &ids}, err));
     ph_problems_set_accepted(admin->log, ph_buf_cstr(&ids));
     return PH_OK;
 }
@@ -145,7 +144,7 @@ int ph_problem_accepted_write(const struct ph_admin *admin, const char *id, bool
         is_accepted ? json_pack("{s:I}", "at_us", (json_int_t)ph_real_us(admin->clock)) : NULL;
     struct ph_bytes stored = {0};
     PH_TRY(is_accepted ? PH_OK
-                       : ph_record_get(admin->db, PH_RECORD_PROBLEMS, PH_BYTES(""), ph_bytes_str(key), &arena,
+                       : ph_record_get(admin->db, PH_RECORD_PROBLEMS, PH_NO_ID, ph_bytes_str(key), &arena,
                                        &stored, err));
     if (!is_accepted && stored.len == 0) {
         return ph_fail(err, PH_ENOTFOUND,

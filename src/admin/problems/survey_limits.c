@@ -58,7 +58,7 @@ static void check_users(struct ph_survey *survey, const char *domain, const json
                              defers_mail ? "; mail for new users of the directory is deferred" : ""));
 }
 
-static int check_quota(struct ph_survey *survey, const char *domain, struct ph_bytes any_user,
+static int check_quota(struct ph_survey *survey, const char *domain, struct ph_id any_user,
                        struct ph_error *err)
 {
     struct ph_quota quota;
@@ -87,7 +87,7 @@ static int check_quotas(struct ph_survey *survey, json_t *limited, struct ph_err
         if (user == NULL || !has_quota(survey, domain)) {
             continue;
         }
-        result = check_quota(survey, domain, ph_bytes_str(json_string_value(user)), err);
+        result = check_quota(survey, domain, ph_id_stored(ph_bytes_str(json_string_value(user))), err);
         if (ph_mono_us(admin->clock) >= deadline_us) {
             ph_survey_add(survey, (struct ph_problem){PH_PROBLEM_TOTAL_QUOTA,
                                                       "the usage of some domains has not been summed yet",
@@ -122,7 +122,7 @@ void ph_survey_limits(struct ph_survey *survey)
 {
     json_t *domains = survey->domains;
     json_auto_t *limited = json_object();
-    const char *last = "";
+
     struct ph_error err = {0};
     for (void *at = json_object_iter(domains); at != NULL; at = json_object_iter_next(domains, at)) {
         const char *domain = json_object_iter_key(at);
@@ -134,14 +134,11 @@ void ph_survey_limits(struct ph_survey *survey)
                 const struct ph_bytes one = ph_bytes_next_word(&rest);
                 json_object_setn_new(limited, (const char *)one.ptr, one.len, json_array());
             }
-            last = domain;
         }
     }
-    /* The users are listed once, because without the account index listing those of one domain reads them all. */
-    const size_t count = json_object_size(limited);
-    int result = count == 0 ? PH_OK
-                            : ph_user_list(survey->op->admin->accounts, ph_bytes_str(count == 1 ? last : ""),
-                                           ph_op_group_user, limited, &err);
+    int result = json_object_size(limited) == 0
+                     ? PH_OK
+                     : ph_op_group_users(survey->op->admin->accounts, limited, &err);
     json_auto_t *counts = json_object();
     for (void *at = json_object_iter(limited); at != NULL; at = json_object_iter_next(limited, at)) {
         const char *customer = customer_of(survey, json_object_iter_key(at));

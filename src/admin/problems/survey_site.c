@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The checks of the site that need no file of their own. */
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "admin/health/backup_state.h"
 #include "admin/health/dns_watch.h"
 #include "admin/health/erasure_state.h"
@@ -146,28 +146,30 @@ static void copy_state(struct ph_bytes name, struct ph_bytes value, void *ctx)
     ph_array_push(&found->texts, ph_arena_bytes(arena, value));
 }
 
-static void add_account(struct ph_survey *survey, enum ph_account_state state, struct ph_bytes user,
+/* OWNER is the text of an id, or an unclaimed name. */
+static void add_account(struct ph_survey *survey, enum ph_account_state state, struct ph_bytes owner,
                         const char *value)
 {
     struct ph_arena *arena = &survey->op->arena;
     struct ph_accounts *accounts = survey->op->admin->accounts;
-    const bool is_by_key = state == PH_ACCOUNT_CONTESTED || state == PH_ACCOUNT_ACCESS_LEFT;
-    if ((is_by_key && !ph_identity_find(ph_accounts_states(accounts), user, arena, &user)) ||
+    const struct ph_id user =
+        state == PH_ACCOUNT_UNCLAIMED ? ph_user_id(accounts, owner) : ph_id_stored(owner);
+    if ((state != PH_ACCOUNT_REMOVING && !ph_user_is_current(accounts, user)) ||
         (state == PH_ACCOUNT_CONTESTED && !ph_user_is_suspended(accounts, user))) {
         return;
     }
-    const char *name = ph_arena_strdup(arena, user);
+    const struct ph_bytes address = ph_user_name(accounts, user);
+    const char *name = ph_arena_strdup(arena, address);
     struct ph_problem item = {.id = PH_PROBLEM_ACCOUNT,
                               .subject = ph_arena_printf(arena, "%c %s", state, name),
-                              .domain = ph_arena_strdup(arena, ph_domain_of(user))};
-    if (state == PH_ACCOUNT_MOVING_TO) {
-        item.text = ph_arena_printf(
-            arena, "the rename of %s to %s has not ended; neither name can log in or receive mail", name,
-            value);
-        item.command = ph_arena_printf(arena, "posthouse user rename %s %s", name, value);
-    } else if (state == PH_ACCOUNT_REMOVING) {
+                              .domain = ph_arena_strdup(arena, ph_domain_of(address))};
+    if (state == PH_ACCOUNT_REMOVING) {
         item.text = ph_arena_printf(arena, "the removal of %s has not ended", name);
-        item.command = ph_arena_printf(arena, "posthouse user remove %s", name);
+        /* The command would remove a new holder of the address. */
+        item.command = ph_user_is_current(accounts, user) ||
+                               ph_user_check(accounts, ph_user_id(accounts, address), NULL) == PH_ENOTFOUND
+                           ? ph_arena_printf(arena, "posthouse user remove %s", name)
+                           : "posthouse status";
     } else if (state == PH_ACCOUNT_ACCESS_LEFT) {
         item.text = ph_arena_printf(
             arena, "`user %s` for %s did not reach every datacenter; forwards and credentials may be left",
@@ -192,9 +194,8 @@ static void add_account(struct ph_survey *survey, enum ph_account_state state, s
 
 static void add_accounts(struct ph_survey *survey)
 {
-    static const enum ph_account_state states[] = {PH_ACCOUNT_MOVING_TO, PH_ACCOUNT_REMOVING,
-                                                   PH_ACCOUNT_UNCLAIMED, PH_ACCOUNT_CONTESTED,
-                                                   PH_ACCOUNT_ACCESS_LEFT};
+    static const enum ph_account_state states[] = {PH_ACCOUNT_REMOVING, PH_ACCOUNT_UNCLAIMED,
+                                                   PH_ACCOUNT_CONTESTED, PH_ACCOUNT_ACCESS_LEFT};
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
         struct account_states found = {.survey = survey};
         ph_account_state_each(ph_accounts_states(survey->op->admin->accounts), states[i], PH_BYTES(""),

@@ -8,7 +8,6 @@
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "account/holds.h"
-#include "account/identity.h"
 #include "account/listing.h"
 #include "account/records.h"
 #include "account/subject.h"
@@ -20,6 +19,7 @@
 #include "admin/account/user_record.h"
 #include "admin/account/withdrawn.h"
 #include "admin/recovery/person.h"
+#include "auth/access.h"
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
@@ -45,10 +45,10 @@ struct reading {
     const struct ph_admin *reference;
     struct ph_account_states *states;
     struct ph_access_items *items;
-    json_t *subjects; /* of the users, by name */
-    json_t *keys;     /* in the reference, by the key here; only those that differ */
+    json_t *users; /* their ids, as a set */
+    json_t *ids;   /* in the reference, by the id here; only those that differ */
     const struct ph_record_kind *kind;
-    const char *user; /* whose records are being listed */
+    struct ph_id user; /* whose records are being listed */
     PH_ARRAY(struct ph_record_entry) rows;
     struct ph_arena *arena;
     struct ph_error *err;
@@ -112,25 +112,31 @@ static const char *hex_of(const struct reading *r, struct ph_bytes bytes)
     return text;
 }
 
-static const char *key_of(const struct reading *r, const char *key)
+static const char *address_of(const struct reading *r, struct ph_id user)
 {
-    const char *other = ph_json_text(r->keys, key);
-    return other != NULL ? text_of(r, ph_bytes_str(other)) : key;
+    return text_of(r, ph_id_address(r->states, user));
 }
 
-/* Returns the subject of a user, also with a subaddress, or any other ADDRESS as it is. */
-static const char *subject_of(const struct reading *r, const char *address)
+static const char *subject_of(const struct reading *r, struct ph_id user)
 {
-    const char *subject = ph_json_text(r->subjects, address);
-    const char *at = strrchr(address, '@');
-    const char *tag =
-        r->admin->subaddress_separator == '\0' ? NULL : strchr(address, r->admin->subaddress_separator);
-    if (subject != NULL || tag == NULL || at == NULL || tag > at) {
-        return subject != NULL ? text_of(r, ph_bytes_str(subject)) : address;
+    const char *id = text_of(r, user.text);
+    const char *other = ph_json_text(r->ids, id);
+    return ph_arena_printf(r->arena, "u:%s", other != NULL ? other : id);
+}
+
+/* Returns the subject of a user, also with a subaddress, or any other ADDRESS as it is. A rename gives the alias that it leaves a new id,
+ * so two stores with the same rename agree only on its address. */
+static const char *subject_of_party(const struct reading *r, struct ph_id id, const char *address)
+{
+    if (json_object_get(r->users, text_of(r, id.text)) == NULL) {
+        return address;
     }
-    subject =
-        ph_json_text(r->subjects, ph_arena_printf(r->arena, "%.*s%s", (int)(tag - address), address, at));
-    return subject == NULL ? address : ph_arena_printf(r->arena, "%s %.*s", subject, (int)(at - tag), tag);
+    const char *at = strrchr(address, '@');
+    const size_t own = ph_id_address(r->states, id).len;
+    const size_t tag = strlen(address) > own ? strlen(address) - own : 0;
+    return at == NULL || tag == 0 || tag > (size_t)(at - address)
+               ? subject_of(r, id)
+               : ph_arena_printf(r->arena, "%s %.*s", subject_of(r, id), (int)tag, at - tag);
 }
 
 /* Returns the id of the user or the domain that SUBJECT is, or NULL. */
@@ -161,16 +167,17 @@ static struct ph_access_item *add_own(struct reading *r, const char *part, const
     struct ph_access_item *item =
         add(r, r->kind->id, ph_arena_printf(r->arena, "%s\t%s", subject, part), name);
     item->owner = owner_of(r, subject);
-    item->of = r->user;
+    item->of = address_of(r, r->user);
+    item->user = r->user;
     return item;
 }
 
 /* ---- Users and domains ---- */
 
-static int note_name(struct ph_bytes name, void *ctx)
+static int note_user(struct ph_id user, void *ctx)
 {
     struct reading *r = ctx;
-    ph_array_push(&r->rows, (struct ph_record_entry){ph_arena_bytes(r->arena, name), {0}});
+    ph_array_push(&r->rows, (struct ph_record_entry){ph_arena_bytes(r->arena, user.text), {0}});
     return PH_OK;
 }
 
@@ -181,92 +188,108 @@ static void note_state(struct ph_bytes name, struct ph_bytes value, void *ctx)
                   (struct ph_record_entry){ph_arena_bytes(r->arena, name), ph_arena_bytes(r->arena, value)});
 }
 
-static int translate_key(struct reading *r, const struct ph_person *person)
+static int translate_id(struct reading *r, const struct ph_person *person)
 {
     struct ph_person_match match;
-    const int result = ph_person_find(r->reference, person, r->arena, &match, r->err);
-    struct ph_account_states *states = ph_accounts_states(r->reference->accounts);
-    const char *key = text_of(r, person->key);
-    struct ph_bytes name;
-    if (result == PH_OK && match.user.len > 0) {
-        key = text_of(r, ph_identity_key(states, match.user, r->arena));
-    } else if (result == PH_OK && ph_identity_find(states, person->key, r->arena, &name) &&
-               ph_store_user_check(r->reference->db, name, NULL) == PH_OK) {
-        key = ph_arena_printf(r->arena, "%s#another", key);
+    PH_TRY(ph_person_find(r->reference, person, r->arena, &match, r->err));
+    const char *id = text_of(r, person->id.text);
+    const char *other = ph_id_is_set(match.user) ? text_of(r, match.user.text) : id;
+    if (!ph_id_is_set(match.user) && !match.is_ended &&
+        ph_store_user_check(r->reference->db, person->id, NULL) == PH_OK) {
+        other = ph_arena_printf(r->arena, "%s#another", id);
     }
-    if (!ph_bytes_eq(person->key, ph_bytes_str(key))) {
-        json_object_set_new_nocheck(r->keys, text_of(r, person->key), json_string_nocheck(key));
+    if (strcmp(id, other) != 0) {
+        json_object_set_new_nocheck(r->ids, id, json_string_nocheck(other));
     }
-    return result;
+    return PH_OK;
 }
 
 /* The directory renames its own accounts, so they have no item for the name. */
-static int add_user(struct reading *r, struct ph_bytes name)
+static int add_user(struct reading *r, struct ph_id id)
 {
     struct ph_user_row row = {0};
-    int result = ph_store_user_get(r->admin->db, name, r->arena, &row, r->err);
-    const struct ph_person person = {ph_identity_key(r->states, name, r->arena), name, ph_person_entry(&row)};
-    result = result == PH_OK && r->reference != NULL ? translate_key(r, &person) : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    const char *user = text_of(r, name);
-    const char *subject = ph_arena_printf(r->arena, "u:%s", key_of(r, text_of(r, person.key)));
+    PH_TRY(ph_store_user_get(r->admin->db, id, r->arena, &row, r->err));
+    const char *user = address_of(r, id);
+    const struct ph_person person = {id, ph_bytes_str(user), ph_person_entry(&row)};
+    PH_TRY(r->reference != NULL ? translate_id(r, &person) : PH_OK);
+    const char *subject = subject_of(r, id);
     struct ph_buf record = PH_BUF(SIZE_MAX);
-    json_object_set_new_nocheck(r->subjects, user, json_string_nocheck(subject));
+    json_object_set_new_nocheck(r->users, text_of(r, id.text), json_true());
     ph_user_record_put(&row, &record);
     struct ph_access_item *item = add(r, PH_RECORD_USER, subject, user);
     item->value = ph_arena_bytes(r->arena, ph_buf_view(&record));
     item->hash = row.password;
     item->of = user;
+    item->user = id;
     const bool has_password =
         row.password.len > 0 && !ph_bytes_starts(row.password, PH_BYTES(PH_FOREIGN_HASH_NONE));
     item->detail = person.entry.len > 0 ? "in the directory" : has_password ? "" : NULL;
     ph_buf_wipe(&record);
     if (person.entry.len == 0) {
-        add(r, PH_ACCOUNT_NAME, subject, user)->value = name;
+        add(r, PH_ACCOUNT_NAME, subject, user)->value = person.name;
     }
-    (void)add(r, PH_ACCOUNT_HOLDERS, user, user);
+    (void)add(r, PH_ACCOUNT_ADDRESS, user, user);
     return PH_OK;
 }
 
 static bool is_partial(const struct reading *r)
 {
-    return r->job->user.len + r->job->domains.len > 0;
+    return ph_id_is_set(r->job->user) || r->job->domains.len > 0;
+}
+
+static void add_removal(struct reading *r, struct ph_id user)
+{
+    (void)add(r, PH_ACCOUNT_REMOVING, ph_arena_printf(r->arena, "u:%s", text_of(r, user.text)), "");
+}
+
+/* USER is one of the reference. This store may also have been copied before that user got the address. */
+static int note_if_removed(struct ph_id user, void *ctx)
+{
+    struct reading *r = ctx;
+    struct ph_account_states *other = ph_accounts_states(r->reference->accounts);
+    const struct ph_address_row row = ph_address_row(r->states, ph_id_address(r->states, user));
+    if (!ph_id_is_current(r->states, user) && !ph_id_eq(row.previous, user) &&
+        row.since_us > ph_address_row(other, ph_id_address(other, user)).since_us) {
+        add_removal(r, user);
+    }
+    return PH_OK;
+}
+
+/* Adds a mark for each id that this store has ended. An address remembers only the last of them. */
+static int list_removed(struct reading *r)
+{
+    r->rows.count = 0;
+    ph_account_state_each(r->states, PH_ACCOUNT_ADDRESS, PH_BYTES(""), note_state, r);
+    for (size_t i = 0; i < r->rows.count; i++) {
+        const struct ph_bytes address = r->rows.items[i].key;
+        const struct ph_id previous = ph_address_row(r->states, address).previous;
+        if (ph_id_is_set(previous) && !ph_id_is_current(r->states, previous) &&
+            ph_bytes_eq(ph_id_address(r->states, previous), address)) {
+            add_removal(r, previous);
+        }
+    }
+    return r->reference == NULL
+               ? PH_OK
+               : ph_user_list(r->reference->accounts, PH_BYTES(""), note_if_removed, r, r->err);
 }
 
 static int list_users(struct reading *r)
 {
     struct ph_bytes domains = r->job->domains;
-    int result = r->job->user.len > 0 ? note_name(r->job->user, r) : PH_OK;
+    int result = ph_id_is_set(r->job->user) ? note_user(r->job->user, r) : PH_OK;
     while (result == PH_OK && domains.len > 0) {
-        result = ph_user_list(r->admin->accounts, ph_bytes_next_word(&domains), note_name, r, r->err);
+        result = ph_user_list(r->admin->accounts, ph_bytes_next_word(&domains), note_user, r, r->err);
     }
     result = result == PH_OK && !is_partial(r)
-                 ? ph_user_list(r->admin->accounts, PH_BYTES(""), note_name, r, r->err)
+                 ? ph_user_list(r->admin->accounts, PH_BYTES(""), note_user, r, r->err)
                  : result;
     for (size_t i = 0; result == PH_OK && i < r->rows.count; i++) {
-        result = add_user(r, r->rows.items[i].key);
+        result = add_user(r, ph_id_stored(r->rows.items[i].key));
         result = result == PH_ENOTFOUND && is_partial(r)
                      ? PH_OK
                      : result; /* a live store can have lost the user since */
     }
-    r->rows.count = 0;
-    if (is_partial(r)) {
-        return result;
-    }
-    ph_account_state_each(r->states, PH_ACCOUNT_HOLDERS, PH_BYTES(""), note_state, r);
-    for (size_t i = 0; i < r->rows.count; i++) {
-        struct ph_former_holders former;
-        ph_identity_former(r->states, r->rows.items[i].key, r->arena, &former);
-        for (unsigned k = 0; k < former.count; k++) {
-            if (ph_identity_was_removed(r->states, former.keys[k], r->arena)) {
-                (void)add(r, PH_ACCOUNT_REMOVED,
-                          ph_arena_printf(r->arena, "u:%s", text_of(r, former.keys[k])), "");
-            }
-        }
-    }
-    return result;
+    return result == PH_OK && !is_partial(r) ? list_removed(r) : result;
 }
 
 static int add_domain(struct ph_bytes domain, void *ctx)
@@ -275,8 +298,8 @@ static int add_domain(struct ph_bytes domain, void *ctx)
     (void)add(r, PH_RECORD_DOMAINS, ph_arena_printf(r->arena, "@%s", text_of(r, domain)), text_of(r, domain));
     const char *subject = ph_arena_printf(r->arena, "@%s", text_of(r, domain));
     struct ph_bytes start = {0};
-    if (ph_account_state_get(r->states, PH_ACCOUNT_REMOVED, ph_bytes_str(subject), r->arena, &start)) {
-        struct ph_access_item *tenure = add(r, PH_ACCOUNT_REMOVED, subject, subject + 1);
+    if (ph_account_state_get(r->states, PH_DOMAIN_TENURE, ph_bytes_str(subject), r->arena, &start)) {
+        struct ph_access_item *tenure = add(r, PH_DOMAIN_TENURE, subject, subject + 1);
         tenure->effect = PH_RESTRICTS;
         tenure->owner = owner_of(r, subject);
         tenure->value = start;
@@ -300,7 +323,7 @@ static int list_domains(struct reading *r)
         const char *time = ph_arena_printf(r->arena, "%020llu", (unsigned long long)one->at_us);
         const char *from = text_of(r, one->from);
         struct ph_access_item *item =
-            add(r, PH_ACCOUNT_RENAMED, ph_arena_printf(r->arena, "%s %s", time, from), from);
+            add(r, PH_DOMAIN_RENAMED, ph_arena_printf(r->arena, "%s %s", time, from), from);
         item->value = one->to;
         item->place[0] = time;
         item->place[1] = ph_arena_printf(r->arena, "%llu", (unsigned long long)one->tenure_start_us);
@@ -313,24 +336,21 @@ static int list_domains(struct reading *r)
 /* Returns one of the parts of a state's name as a subject. */
 static const char *subject_of_term(const struct reading *r, struct ph_bytes term)
 {
-    if (r->kind->owner == PH_OWNER_NAME) {
-        return subject_of(r, text_of(r, term));
+    if (r->kind->owner == PH_OWNER_ID) {
+        return subject_of(r, ph_id_stored(term));
     }
-    const bool is_key = r->kind->owner == PH_OWNER_KEY;
-    return is_key || ph_bytes_starts(term, PH_BYTES("u:"))
-               ? ph_arena_printf(r->arena, "u:%s", key_of(r, text_of(r, ph_bytes_from(term, is_key ? 0 : 2))))
-               : text_of(r, term);
+    return ph_bytes_starts(term, PH_BYTES("u:")) ? subject_of(r, ph_term_id(term)) : text_of(r, term);
 }
 
 static const char *name_of_term(const struct reading *r, struct ph_bytes term)
 {
     const struct ph_rule_job job = {r->admin, r->arena, r->err};
-    if (r->kind->owner == PH_OWNER_KEY) {
-        (void)ph_identity_find(r->states, term, r->arena, &term);
+    if (r->kind->owner == PH_OWNER_ID) {
+        term = ph_id_address(r->states, ph_id_stored(term));
     } else if (r->kind->is_rule) {
         term = ph_rule_name_of(&job, term);
     } else if (r->kind->owner == PH_OWNER_SUBJECT || ph_bytes_starts(term, PH_BYTES("@"))) {
-        term = ph_hold_name(r->states, term, r->arena);
+        term = ph_hold_name(r->states, term);
     }
     return text_of(r, term);
 }
@@ -345,14 +365,15 @@ static bool has_expired(const struct reading *r, struct ph_bytes value)
 /* Notes the states of the current kind. For one user, those are the ones about the account, its address, its domain and the site. */
 static void note_states(struct reading *r)
 {
-    const struct ph_bytes user = r->job->user;
+    const struct ph_id user = r->job->user;
     const enum ph_account_state kind = (enum ph_account_state)r->kind->id;
-    if (user.len == 0) {
+    if (!ph_id_is_set(user)) {
         ph_account_state_each(r->states, kind, PH_BYTES(""), note_state, r);
         return;
     }
-    const struct ph_scope scope = ph_scope_of(r->admin->accounts, user, user, r->arena);
-    const struct ph_bytes subjects[] = {r->kind->is_rule ? user : ph_identity_key(r->states, user, r->arena),
+    const struct ph_scope scope =
+        ph_scope_of(r->admin->accounts, user, ph_id_address(r->states, user), r->arena);
+    const struct ph_bytes subjects[] = {r->kind->is_rule ? ph_term_holder(user, r->arena) : user.text,
                                         scope.terms[PH_SCOPE_USER], scope.terms[PH_SCOPE_DOMAIN],
                                         scope.terms[PH_SCOPE_SITE]};
     for (size_t i = 0; i < sizeof subjects / sizeof subjects[0]; i++) {
@@ -375,7 +396,8 @@ static int note_states_of_aliases(struct reading *r)
     for (size_t i = 0; i < json_array_size(aliases); i++) {
         const struct ph_bytes alias = ph_json_bytes_of(json_array_get(aliases, i));
         if (alias.len > 0) {
-            ph_account_state_each(r->states, PH_RULE_SEND_AS, alias, note_state, r);
+            ph_account_state_each(r->states, PH_RULE_SEND_AS,
+                                  ph_term_holder(ph_id_of(r->states, alias), r->arena), note_state, r);
         }
     }
     return PH_OK;
@@ -412,7 +434,7 @@ static int list_states(struct reading *r)
 {
     const bool is_hold = r->kind->id == PH_RULE_HOLD;
     note_states(r);
-    PH_TRY(r->kind->id == PH_RULE_SEND_AS && r->job->user.len > 0 ? note_states_of_aliases(r) : PH_OK);
+    PH_TRY(r->kind->id == PH_RULE_SEND_AS && ph_id_is_set(r->job->user) ? note_states_of_aliases(r) : PH_OK);
     for (size_t i = 0; i < r->rows.count; i++) {
         const struct ph_record_entry *row = &r->rows.items[i];
         const struct ph_bytes first = ph_bytes_first(row->key, ph_bytes_find(row->key, '\t'));
@@ -449,12 +471,16 @@ static int list_links(struct reading *r)
     const struct ph_account_job job = {
         .admin = r->admin, .user = r->job->user, .arena = r->arena, .err = r->err};
     struct ph_link *link = NULL;
-    PH_TRY(ph_links_list(&job, job.user.len > 0 ? PH_LINKS_FOR_USER : PH_LINKS_ALL, &link));
+    PH_TRY(ph_links_list(&job, ph_id_is_set(job.user) ? PH_LINKS_FOR_USER : PH_LINKS_ALL, &link));
     for (; link != NULL; link = link->next) {
         const size_t tab = ph_bytes_find(link->name, '\t');
         char until[PH_RFC3339_BYTES];
-        r->user = text_of(r, link->user);
-        struct ph_access_item *item = add_own(r, text_of(r, ph_bytes_from(link->name, tab + 1)), r->user);
+        if (!ph_id_is_set(link->user)) {
+            continue;
+        }
+        r->user = link->user;
+        struct ph_access_item *item =
+            add_own(r, text_of(r, ph_bytes_from(link->name, tab + 1)), text_of(r, link->address));
         ph_rfc3339_format((int64_t)link->until_ms, 0, until);
         item->detail = ph_arena_printf(r->arena, "made by %s, until %s", text_of(r, link->maker), until);
         item->place[0] = subject_of_term(r, ph_bytes_first(link->name, tab));
@@ -470,7 +496,7 @@ static int add_entry(const struct ph_record_entry *entry, void *ctx)
     struct reading *r = ctx;
     const char *ignored = r->kind->access.ignored_keys;
     if (ignored == NULL || !ph_bytes_starts(entry->key, ph_bytes_str(ignored))) {
-        struct ph_access_item *item = add_own(r, text_of(r, entry->key), r->user);
+        struct ph_access_item *item = add_own(r, text_of(r, entry->key), address_of(r, r->user));
         item->value = ph_arena_bytes(r->arena, entry->value);
         item->place[0] = text_of(r, entry->key);
     }
@@ -479,18 +505,16 @@ static int add_entry(const struct ph_record_entry *entry, void *ctx)
 
 static int list_partition(struct reading *r)
 {
-    const struct ph_bytes user = ph_bytes_str(r->user);
-    return ph_records_list(r->admin->db, (enum ph_record_id)r->kind->id,
-                           r->kind->owner == PH_OWNER_KEY ? ph_identity_key(r->states, user, r->arena) : user,
-                           PH_BYTES(""), add_entry, r, r->err);
+    return ph_records_list(r->admin->db, (enum ph_record_id)r->kind->id, r->user, PH_BYTES(""), add_entry, r,
+                           r->err);
 }
 
 static int list_subject(struct reading *r)
 {
     struct ph_subject bound = {0};
-    PH_TRY(ph_subject_get(r->admin->accounts, ph_bytes_str(r->user), r->arena, &bound, r->err));
+    PH_TRY(ph_subject_get(r->admin->accounts, r->user, r->arena, &bound, r->err));
     if (bound.subject.len > 0) {
-        struct ph_access_item *item = add_own(r, "", r->user);
+        struct ph_access_item *item = add_own(r, "", address_of(r, r->user));
         item->value = ph_arena_bytes(r->arena, bound.subject);
         item->detail = text_of(r, bound.subject);
         item->place[0] = text_of(r, bound.issuer);
@@ -498,19 +522,20 @@ static int list_subject(struct reading *r)
     return PH_OK;
 }
 
-/* The scopes of a user's token are the user's name. Those of another one change only when it loses a domain. */
+/* The scopes of a user's token are the user's id. Those of another one change only when it loses a domain. */
 static int add_token(const struct ph_admin_token_row *row, void *ctx)
 {
     struct reading *r = ctx;
-    const struct ph_bytes mark = PH_BYTES(PH_TOKEN_OF_USER);
-    if (row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) {
+    const struct ph_id user = ph_id_copy(r->arena, ph_token_user(row->scopes));
+    if ((row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) ||
+        (ph_id_is_set(user) && !ph_credential_survives(r->admin->accounts, user, row->created_ms))) {
         return PH_OK;
     }
     struct ph_access_item *item = add(r, PH_RECORD_TOKENS, hex_of(r, row->hash), text_of(r, row->name));
     item->hash = ph_arena_bytes(r->arena, row->hash);
-    if (ph_bytes_starts(row->scopes, mark)) {
-        item->of = text_of(r, ph_bytes_from(row->scopes, mark.len));
-        item->owner = owner_of(r, subject_of(r, item->of));
+    if (ph_id_is_set(user)) {
+        item->of = address_of(r, user);
+        item->owner = owner_of(r, subject_of(r, user));
         item->detail = item->name;
     } else {
         item->value = ph_arena_bytes(r->arena, row->scopes);
@@ -520,8 +545,8 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
 
 static int list_tokens(struct reading *r)
 {
-    return r->job->user.len > 0 ? ph_user_tokens_list(r->admin->db, r->job->user, add_token, r, r->err)
-                                : ph_store_admin_token_list(r->admin->db, add_token, r, r->err);
+    return ph_id_is_set(r->job->user) ? ph_user_tokens_list(r->admin->db, r->job->user, add_token, r, r->err)
+                                      : ph_store_admin_token_list(r->admin->db, add_token, r, r->err);
 }
 
 static int add_app_password(const struct ph_app_password_row *row, void *ctx)
@@ -529,14 +554,14 @@ static int add_app_password(const struct ph_app_password_row *row, void *ctx)
     struct reading *r = ctx;
     const char *name = text_of(r, row->name);
     struct ph_access_item *item =
-        add_own(r, hex_of(r, row->hash), ph_arena_printf(r->arena, "%s of %s", name, r->user));
+        add_own(r, hex_of(r, row->hash), ph_arena_printf(r->arena, "%s of %s", name, address_of(r, r->user)));
     item->place[0] = item->detail = name;
     return PH_OK;
 }
 
 static int list_app_passwords(struct reading *r)
 {
-    return ph_app_password_list(r->admin->db, ph_bytes_str(r->user), add_app_password, r, r->err);
+    return ph_app_password_list(r->admin->db, r->user, add_app_password, r, r->err);
 }
 
 /* ---- Routing of mail, and access to it ---- */
@@ -546,12 +571,13 @@ static int add_mapping(const struct ph_mapping *mapping, void *ctx)
     struct reading *r = ctx;
     const char *source = text_of(r, mapping->source);
     const char *target = text_of(r, mapping->target);
-    const char *subject = subject_of(r, source);
-    (void)add(r, PH_ACCOUNT_HOLDERS, source, source);
+    const char *subject = subject_of_party(r, mapping->source_id, source);
+    (void)add(r, PH_ACCOUNT_ADDRESS, source, source);
     if (strcmp(source, target) != 0) {
         struct ph_access_item *item = add(r, ph_kind_of_mapping(mapping->type), "",
                                           ph_arena_printf(r->arena, "%s to %s", source, target));
-        item->id = ph_access_mapping_id(r->arena, mapping->type, subject, subject_of(r, target));
+        item->id = ph_access_mapping_id(r->arena, mapping->type, subject,
+                                        subject_of_party(r, mapping->target_id, target));
         item->owner = mapping->type == PH_MAPPING_FORWARD ? owner_of(r, subject) : NULL;
         item->place[0] = item->of = source;
         item->place[1] = item->party = target;
@@ -568,7 +594,7 @@ static int list_mappings(struct reading *r)
         PH_TRY(ph_mapping_search(accounts, &own, add_mapping, r, r->err));
     }
     const struct ph_bytes source =
-        r->job->user.len > 0 ? ph_user_address(accounts, r->job->user, r->arena) : PH_BYTES("");
+        ph_id_is_set(r->job->user) ? ph_user_address(accounts, r->job->user, r->arena) : PH_BYTES("");
     return is_partial(r) && ph_domain_of(source).len == 0
                ? PH_OK
                : ph_mapping_list(accounts, source, add_mapping, r, r->err);
@@ -579,12 +605,12 @@ static void add_rights(struct reading *r, const struct ph_record_entry *mailbox,
                        const struct ph_acl_entry *entry)
 {
     const bool is_negative = ph_bytes_starts(entry->identifier, PH_BYTES("-"));
-    const char *grantee = text_of(r, ph_bytes_from(entry->identifier, is_negative ? 1 : 0));
-    const char *subject = subject_of(r, grantee);
-    const char *name = ph_arena_printf(r->arena, "%s of %s with %s", text_of(r, mailbox->key), r->user,
-                                       text_of(r, entry->identifier));
-    struct ph_bytes party = ph_bytes_str(grantee);
-    (void)ph_acl_is_group(party, &party);
+    const struct ph_bytes stored = ph_bytes_from(entry->stored, is_negative ? 1 : 0);
+    const char *name = ph_arena_printf(r->arena, "%s of %s with %s", text_of(r, mailbox->key),
+                                       address_of(r, r->user), text_of(r, entry->identifier));
+    struct ph_bytes party = ph_bytes_from(entry->identifier, is_negative ? 1 : 0);
+    const bool is_user = !ph_acl_is_group(party, &party) && ph_id_is_set(entry->id);
+    const char *subject = is_user ? subject_of(r, entry->id) : text_of(r, stored);
     for (unsigned right = 1; right <= PH_RIGHTS_ALL; right <<= 1) {
         if ((entry->rights & right) != 0) {
             struct ph_access_item *item =
@@ -618,7 +644,7 @@ static int note_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 
 static int list_shares(struct reading *r)
 {
-    const struct ph_bytes user = ph_bytes_str(r->user);
+    const struct ph_id user = r->user;
     int result = ph_mailbox_list(r->admin->mailboxes, &administrator, user, note_mailbox, r, r->err);
     for (size_t i = 0; result == PH_OK && i < r->rows.count; i++) {
         const struct ph_record_entry *mailbox = &r->rows.items[i];
@@ -629,7 +655,7 @@ static int list_shares(struct reading *r)
                 ph_arena_printf(r->arena, "%s\t%s", subject_of(r, r->user), text_of(r, mailbox->value)),
                 text_of(r, mailbox->key));
         const char *id = item->id;
-        item->place[0] = r->user;
+        item->user = user;
         result = ph_acl_get(r->admin->mailboxes, &administrator, user, mailbox->key, r->arena, &entries,
                             &count, r->err);
         for (size_t k = 1; result == PH_OK && k < count; k++) { /* the first is the owner */
@@ -653,7 +679,8 @@ bool ph_access_destination(struct ph_bytes to, struct ph_arena *arena, struct ph
 /* TO is as the user wrote it. */
 static void add_destination(struct reading *r, const char *to, const char *detail)
 {
-    struct ph_access_item *item = add_own(r, to, ph_arena_printf(r->arena, "%s to %s", r->user, to));
+    struct ph_access_item *item =
+        add_own(r, to, ph_arena_printf(r->arena, "%s to %s", address_of(r, r->user), to));
     struct ph_bytes address = {0};
     item->party =
         text_of(r, ph_access_destination(ph_bytes_str(to), r->arena, &address) ? address : ph_bytes_str(to));
@@ -663,8 +690,7 @@ static void add_destination(struct reading *r, const char *to, const char *detai
 /* The other scripts count if the active one may include them. */
 static int list_redirects(struct reading *r)
 {
-    const struct ph_account_job job = {
-        .admin = r->admin, .user = ph_bytes_str(r->user), .arena = r->arena, .err = r->err};
+    const struct ph_account_job job = {.admin = r->admin, .user = r->user, .arena = r->arena, .err = r->err};
     struct ph_script_list scripts = {0};
     struct ph_bytes active = {0};
     json_auto_t *found = NULL;
@@ -689,8 +715,7 @@ static int list_redirects(struct reading *r)
 
 static int list_identities(struct reading *r)
 {
-    const struct ph_account_job job = {
-        .admin = r->admin, .user = ph_bytes_str(r->user), .arena = r->arena, .err = r->err};
+    const struct ph_account_job job = {.admin = r->admin, .user = r->user, .arena = r->arena, .err = r->err};
     json_auto_t *found = NULL;
     const int result = ph_account_show_kind(&job, r->kind->id, &found);
     for (size_t i = 0; i < json_array_size(found); i++) {
@@ -740,9 +765,9 @@ static int list_kind(struct reading *r)
     }
     r->rows.count = 0;
     PH_TRY(lister.is_per_user ? PH_OK : lister.list(r));
-    for (void *at = json_object_iter(r->subjects); lister.is_per_user && at != NULL;
-         at = json_object_iter_next(r->subjects, at)) {
-        r->user = text_of(r, ph_bytes_str(json_object_iter_key(at)));
+    for (void *at = json_object_iter(r->users); lister.is_per_user && at != NULL;
+         at = json_object_iter_next(r->users, at)) {
+        r->user = ph_id_copy(r->arena, ph_id_stored(ph_bytes_str(json_object_iter_key(at))));
         r->rows.count = 0;
         PH_TRY(lister.list(r));
     }
@@ -753,7 +778,7 @@ static int list_kind(struct reading *r)
 static bool is_listed(const struct reading *r)
 {
     const struct ph_record_access *access = ph_access_of(r->kind);
-    if (r->job->user.len > 0) {
+    if (ph_id_is_set(r->job->user)) {
         return (access->effect & (PH_GRANTS | PH_IS_INDIRECT)) == PH_GRANTS || access->granting_key != NULL;
     }
     return access->effect != 0 || r->kind->is_rule;
@@ -767,18 +792,18 @@ int ph_access_items_read(const struct ph_access_job *job, const struct ph_admin 
                         .reference = reference,
                         .states = ph_accounts_states(job->admin->accounts),
                         .items = items,
-                        .subjects = json_object(),
-                        .keys = json_object(),
+                        .users = json_object(),
+                        .ids = json_object(),
                         .arena = job->arena,
                         .err = job->err};
-    int result = list_users(&r); /* first, for the subjects */
+    int result = list_users(&r); /* first, for their ids in the reference */
     for (size_t i = 0; result == PH_OK && i < ph_record_kind_count; i++) {
         r.kind = &ph_record_kinds[i];
         result = is_listed(&r) ? list_kind(&r) : PH_OK;
     }
     ph_access_items_sort(items);
     ph_array_fini(&r.rows);
-    json_decref(r.subjects);
-    json_decref(r.keys);
+    json_decref(r.users);
+    json_decref(r.ids);
     return result;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The records of a store that give or restrict access (the column `access` of account/records.def), as a sorted list. An item's id
- * names people by their keys, so it is the same in two stores whatever was renamed.
+ * names people by their ids, so it is the same in two stores whatever was renamed.
  *
  * It is the one answer to who can open an account or get its mail: restores compare two such lists, and the commands that show or end
  * access read that of one user or customer (admin/operations/accounts/access.h). Threads: one. Blocking.
@@ -10,6 +10,7 @@
 #define PH_ADMIN_RECOVERY_ACCESS_ITEMS_H
 
 #include "account/authors.h"
+#include "account/ids.h"
 #include "account/record_kinds.h"
 #include "admin/core/operations.h"
 #include "base/array.h"
@@ -19,7 +20,7 @@ struct ph_access_item {
     const struct ph_record_kind *kind;
     unsigned effect;   /* of enum ph_access_effect; 0: other items only refer to it */
     const char *owner; /* the id of the item of its user, domain or mailbox; may be NULL */
-    const char *name;  /* for the operator; that of a user, a domain or a mailbox is as stored */
+    const char *name;  /* for the operator; for a user its address, and for a domain or a mailbox as stored */
     struct ph_bytes value;
     struct ph_bytes hash; /* of a token or a password; no other site has the same */
     /* These are NULL where they do not apply. */
@@ -28,6 +29,7 @@ struct ph_access_item {
     const char *detail;         /* such as a mailbox, the name of a token, or the terms of a deputy */
     enum ph_rule_author author; /* of a rule */
     /* What its kind needs to write it. */
+    struct ph_id user; /* of a user, a mailbox or a record of one, in the store that was read */
     const char *place[2];
     unsigned number;
 };
@@ -41,7 +43,7 @@ struct ph_access_job {
     struct ph_arena *arena;
     struct ph_error *err;
     /* With one of these two, only the accounts and mappings of that user or those domains are read. With domains, all rules are listed. */
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes domains; /* separated by spaces */
     struct ph_bytes mailbox; /* with a user: of their shares, only those of this one; empty: all */
     uint64_t
@@ -51,14 +53,14 @@ struct ph_access_job {
 /* Returns the `access` of KIND. */
 const struct ph_record_access *ph_access_of(const struct ph_record_kind *kind);
 
-/* Fills a zeroed list. People get the keys that they have in REFERENCE, unless that is NULL. Texts are in the job's arena. */
+/* Fills a zeroed list. People get the ids that they have in REFERENCE, unless that is NULL. Texts are in the job's arena. */
 int ph_access_items_read(const struct ph_access_job *job, const struct ph_admin *reference,
                          struct ph_access_items *items) PH_MUST_USE;
 void ph_access_items_sort(struct ph_access_items *items);
 /* Returns NULL if there is none, or if ID is NULL. */
 const struct ph_access_item *ph_access_items_find(const struct ph_access_items *items, const char *id);
 
-/* Returns the id of an item of KIND. The SUBJECT of a user is "u:" and the key, and that of a domain starts with "@". */
+/* Returns the id of an item of KIND. The SUBJECT of a user is "u:" and the user's id, and that of a domain starts with "@". */
 const char *ph_access_id(struct ph_arena *arena, int kind, const char *subject);
 /* Returns the subject and what follows it. */
 const char *ph_access_subject(const struct ph_access_item *item);

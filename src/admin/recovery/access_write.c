@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes the items of admin/recovery/access_items.h into a store. */
 #include "account/domain_settings.h"
-#include "account/identity.h"
 #include "account/mapping/references.h"
 #include "account/records.h"
 #include "account/subject.h"
@@ -28,28 +27,22 @@ struct writing {
     const struct ph_access_items *own;
     const struct ph_access_item *item;
     bool is_end;
-    struct ph_bytes user; /* the name of the item's owner in this store */
-    struct ph_plan plan;  /* applied afterwards */
+    struct ph_id user;   /* the item's owner in this store */
+    struct ph_plan plan; /* applied afterwards */
 };
 
-/* Returns the name that SUBJECT has in this store. It is empty for a user who is not here. */
-static const char *name_of(const struct writing *w, const char *subject)
+/* Returns the id or the other identifier in SUBJECT. */
+static struct ph_bytes stored_of(const char *subject)
 {
-    if (strncmp(subject, "u:", 2) != 0) {
-        return subject;
-    }
-    const struct ph_access_item *user =
-        ph_access_items_find(w->own, ph_access_id(w->job->arena, PH_RECORD_USER, subject));
-    return user == NULL ? "" : user->name;
+    return ph_bytes_str(subject + (strncmp(subject, "u:", 2) == 0 ? 2 : 0));
 }
 
 static int write_state(const struct writing *w)
 {
     const struct ph_access_item *item = w->item;
     const struct ph_access_job *job = w->job;
-    const size_t skipped = item->kind->owner == PH_OWNER_KEY ? 2 : 0;
-    const char *name =
-        item->kind->owner == PH_OWNER_NAME ? name_of(w, item->place[0]) : item->place[0] + skipped;
+    const size_t skipped = item->kind->owner == PH_OWNER_ID ? 2 : 0;
+    const char *name = item->place[0] + skipped;
     if (item->kind->is_rule) {
         const struct ph_rule rule = {ph_bytes_str(name), ph_bytes_str(item->place[1]), item->value,
                                      .author = item->author};
@@ -69,11 +62,7 @@ static int write_state(const struct writing *w)
 
 static int write_entry(struct writing *w)
 {
-    const struct ph_record_kind *kind = w->item->kind;
-    struct ph_account_states *states = ph_accounts_states(w->job->admin->accounts);
-    const struct ph_bytes owner =
-        kind->owner == PH_OWNER_KEY ? ph_identity_key(states, w->user, w->job->arena) : w->user;
-    ph_record_write(&w->plan, PH_STAGE_TRUTH, (enum ph_record_id)kind->id, owner,
+    ph_record_write(&w->plan, PH_STAGE_TRUTH, (enum ph_record_id)w->item->kind->id, w->user,
                     ph_bytes_str(w->item->place[0]), w->is_end ? NULL : &w->item->value);
     return PH_OK;
 }
@@ -83,11 +72,11 @@ static int close_user(const struct writing *w)
 {
     const struct ph_access_job *job = w->job;
     const struct ph_account_job account = {
-        .admin = job->admin, .user = ph_bytes_str(w->item->name), .arena = job->arena, .err = job->err};
+        .admin = job->admin, .user = w->item->user, .arena = job->arena, .err = job->err};
     PH_TRY(ph_user_set_suspended(job->admin->accounts, account.user, true, job->err));
     PH_TRY(ph_account_clear(&account, PH_ACCOUNT_LEAVE, NULL));
-    return ph_account_state_set(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_CLOSED, account.user,
-                                PH_BYTES("1"), job->err);
+    return ph_account_state_set(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_CLOSED,
+                                account.user.text, PH_BYTES("1"), job->err);
 }
 
 /* The link comes first: the password marks the change as done. */
@@ -97,10 +86,10 @@ static int put_password(struct writing *w)
     struct ph_user_row row;
     struct ph_plan link;
     int result = ph_user_record_parse(w->item->value, job->arena, &row, job->err);
-    row.name = ph_bytes_str(name_of(w, ph_access_subject(w->item)));
+    row.id = ph_id_stored(stored_of(ph_access_subject(w->item)));
     if (result == PH_OK && ph_person_entry(&row).len > 0) {
         ph_plan_init(&link, job->arena);
-        ph_store_directory_link_put(&link, ph_person_entry(&row), row.name);
+        ph_store_directory_link_put(&link, ph_person_entry(&row), row.id);
         result = ph_db_apply(job->admin->db, &link, job->err);
     }
     return result == PH_OK ? ph_store_user_set_password(job->admin->db, &row, job->arena, job->err) : result;
@@ -110,11 +99,21 @@ static int write_right(const struct writing *w)
 {
     const struct ph_access_item *item = w->item;
     const struct ph_access_item *mailbox = ph_access_items_find(w->own, item->place[0]);
-    const char *identifier =
-        ph_arena_printf(w->job->arena, "%s%s", w->is_end ? "" : "-", name_of(w, item->place[1]));
-    return ph_acl_set(w->job->admin->mailboxes, &administrator, ph_bytes_str(mailbox->place[0]),
-                      ph_bytes_str(mailbox->name), ph_bytes_str(identifier),
-                      w->is_end ? PH_ACL_REMOVE : PH_ACL_ADD, item->number, w->job->err);
+    const char *identifier = ph_arena_printf(w->job->arena, "%s%s", w->is_end ? "" : "-",
+                                             (const char *)stored_of(item->place[1]).ptr);
+    return ph_acl_set_stored(w->job->admin->mailboxes, &administrator, mailbox->user,
+                             ph_bytes_str(mailbox->name), ph_bytes_str(identifier),
+                             w->is_end ? PH_ACL_REMOVE : PH_ACL_ADD, item->number, w->job->err);
+}
+
+/* The mapping may have ended with an alias or a group that has lost its last target. */
+static int remove_mapping(const struct writing *w)
+{
+    const struct ph_access_item *item = w->item;
+    const struct ph_mapping mapping = {ph_bytes_str(item->place[0]), ph_bytes_str(item->place[1]),
+                                       (enum ph_mapping_type)item->number};
+    const int result = ph_reference_remove(w->job->admin->accounts, &mapping, w->job->err);
+    return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
 static int write_kind(struct writing *w)
@@ -140,12 +139,7 @@ static int write_kind(struct writing *w)
                               err);
     case PH_RECORD_FORWARDS:
     case PH_RECORD_ALIASES:
-    case PH_RECORD_GROUPS:
-        return ph_reference_remove(admin->accounts,
-                                   &(struct ph_mapping){ph_bytes_str(item->place[0]),
-                                                        ph_bytes_str(item->place[1]),
-                                                        (enum ph_mapping_type)item->number},
-                                   err);
+    case PH_RECORD_GROUPS: return remove_mapping(w);
     case PH_RECORD_APP_PASSWORDS:
         ph_store_app_password_remove(&w->plan, w->user, ph_bytes_str(item->place[0]));
         return PH_OK;
@@ -164,7 +158,7 @@ static int write_item(const struct ph_access_job *job, const struct ph_access_it
                       const struct ph_access_item *item, bool is_end)
 {
     const struct ph_access_item *owner = ph_access_items_find(own, item->owner);
-    struct writing w = {job, own, item, is_end, ph_bytes_str(owner == NULL ? "" : owner->name)};
+    struct writing w = {job, own, item, is_end, owner == NULL ? PH_NO_ID : owner->user};
     ph_plan_init(&w.plan, job->arena);
     PH_TRY(write_kind(&w));
     return w.plan.count > 0 ? ph_db_apply(job->admin->db, &w.plan, job->err) : PH_OK;

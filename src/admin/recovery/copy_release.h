@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Releases a copy (migrate/store/migration.h) so that each person has one account in it.
- *
- * It first completes the renames and removals that the source had begun. If a pass has left accounts half written
- * (migrate/store/settle.h), it completes a plain rename, and locks down the accounts whose settings may be another person's.
+ * Releases a copy (migrate/store/migration.h). It first completes the removals that the source had begun, and the renames that a pass
+ * has left half written (migrate/store/settle.h).
  * Threads: one. Blocking: the store.
  */
 #ifndef PH_ADMIN_RECOVERY_COPY_RELEASE_H

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * The comparison of rows (recovery_changes.c) misses two things, and only those are listed here: shares, which the baseline has no
- * rows of, and the rows that a rename in the live store has moved.
- */
+/* Lists only shares. The baseline has the rows of everything else, which recovery_changes.c compares. */
 #include "admin/recovery/lost_access.h"
 
 #include "admin/recovery/access_items.h"
@@ -11,15 +8,6 @@
 #include "base/json.h"
 
 #define MARK "access" /* says that the baseline lists access; without it, nothing can be compared */
-
-/* Returns a text that changes when a user whom ITEM concerns is renamed. */
-static struct ph_bytes names_of(const struct ph_access_items *items, const struct ph_access_item *item,
-                                struct ph_arena *arena)
-{
-    const struct ph_access_item *owner = ph_access_items_find(items, item->owner);
-    return ph_bytes_str(
-        ph_arena_printf(arena, "%s\n%s\n%s", item->id, item->name, owner == NULL ? "" : owner->name));
-}
 
 static int put_items(const struct ph_admin *admin, bool as_keys, struct ph_buf *out, struct ph_error *err)
 {
@@ -33,9 +21,8 @@ static int put_items(const struct ph_admin *admin, bool as_keys, struct ph_buf *
             ph_flat_row_put(out, ph_text_str(item->id), ph_i64(item->kind->id), ph_i64(item->effect),
                             ph_text_str(item->name),
                             item->owner == NULL ? ph_null() : ph_text_str(item->owner));
-        } else if (item->effect != 0) {
+        } else if (item->kind->id == PH_RECORD_SHARES) {
             ph_baseline_put(out, PH_BASELINE_ROW, ph_bytes_str(item->id));
-            ph_baseline_put(out, PH_BASELINE_ROW, names_of(&items, item, &arena));
         }
     }
     if (result == PH_OK && as_keys) {
@@ -78,24 +65,15 @@ static int read_live(struct ph_recovery_run *run, struct ph_access_items *items)
     return result;
 }
 
-struct comparing {
-    const struct ph_recovery_run *run;
-    struct ph_access_items live;
-};
-
 static bool is_lost(void *ctx, const struct ph_access_item *live, const struct ph_access_item *old)
 {
-    const struct comparing *c = ctx;
-    const struct ph_buf *baseline = &c->run->baseline;
+    const struct ph_recovery_run *run = ctx;
     if (live == NULL) {
         return old->kind->id == PH_RECORD_SHARES &&
-               !ph_baseline_has(baseline, PH_BASELINE_ROW, ph_bytes_str(old->id));
+               !ph_baseline_has(&run->baseline, PH_BASELINE_ROW, ph_bytes_str(old->id));
     }
-    const int kind = live->kind->id;
-    return old == NULL && kind != PH_RECORD_USER && kind != PH_ACCOUNT_NAME &&
-           ph_baseline_has(baseline, PH_BASELINE_ROW, ph_bytes_str(live->id)) &&
-           (kind == PH_RECORD_SHARES ||
-            !ph_baseline_has(baseline, PH_BASELINE_ROW, names_of(&c->live, live, c->run->arena)));
+    return old == NULL && live->kind->id == PH_RECORD_SHARES &&
+           ph_baseline_has(&run->baseline, PH_BASELINE_ROW, ph_bytes_str(live->id));
 }
 
 int ph_recovery_lost_access(struct ph_recovery_run *run)
@@ -103,16 +81,16 @@ int ph_recovery_lost_access(struct ph_recovery_run *run)
     if (!ph_baseline_has(&run->baseline, PH_BASELINE_ROW, PH_BYTES(MARK))) {
         return PH_OK;
     }
-    struct comparing c = {run};
+    struct ph_access_items live = {0};
     struct ph_access_items old = {0};
     json_t *found = json_object();
-    int result = read_live(run, &c.live);
+    int result = read_live(run, &live);
     result = result == PH_OK
                  ? ph_access_items_read(&(struct ph_access_job){run->recovery->old, run->arena, run->err},
                                         NULL, &old)
                  : result;
     if (result == PH_OK) {
-        ph_revocations_compare(&c.live, &old, is_lost, &c, run->arena, found);
+        ph_revocations_compare(&live, &old, is_lost, run, run->arena, found);
     }
     for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at)) {
         const json_t *entry = json_object_iter_value(at);
@@ -121,6 +99,6 @@ int ph_recovery_lost_access(struct ph_recovery_run *run)
     }
     json_decref(found);
     ph_array_fini(&old.list);
-    ph_array_fini(&c.live.list);
+    ph_array_fini(&live.list);
     return result;
 }

@@ -9,9 +9,9 @@
 
 #include "admin/core/operations.h"
 
-/* Appends the baseline keys of the access that ADMIN's store gives and restricts now. After an error, it appends none. */
+/* Appends the baseline keys of the shares that ADMIN's store has now. After an error, it appends none. */
 int ph_lost_access_keys(const struct ph_admin *admin, struct ph_buf *keys, struct ph_error *err) PH_MUST_USE;
-/* Appends that access to OUT as flat rows, without any value. */
+/* Appends all its access to OUT as flat rows, without any value. */
 int ph_lost_access_rows(const struct ph_admin *admin, struct ph_buf *out, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -3,19 +3,10 @@
 
 #include <xxhash.h>
 
-#include "account/identity.h"
+#include "account/mapping/groups.h"
 #include "base/local.h"
 #include "store/account/directory_link.h"
 #include "store/account/user.h"
-
-struct search {
-    const struct ph_admin *admin;
-    const struct ph_person *person;
-    struct ph_bytes user;
-    bool is_taken; /* a user has the person's name or key */
-    struct ph_arena *arena;
-    struct ph_error *err;
-};
 
 struct ph_bytes ph_person_entry(const struct ph_user_row *row)
 {
@@ -27,79 +18,91 @@ int64_t ph_person_password_mark(const struct ph_user_row *row)
     return (int64_t)(XXH3_64bits(row->password.ptr, row->password.len) >> 16) + 1;
 }
 
-/* Accepts the user NAME unless it has another directory entry. With NEEDS_ENTRY, it must have the person's. */
-static int offer(struct search *s, struct ph_bytes name, bool needs_entry)
+struct search {
+    const struct ph_admin *admin;
+    const struct ph_person *person;
+    struct ph_person_match *match;
+    struct ph_arena *arena;
+    struct ph_error *err;
+};
+
+/* Accepts USER unless it has another directory entry. With NEEDS_ENTRY, it must have the person's. */
+static int offer(const struct search *s, struct ph_id user, bool needs_entry)
 {
     struct ph_user_row row = {0};
-    const int result = ph_store_user_get(s->admin->db, name, s->arena, &row, s->err);
+    const int result = ph_user_is_current(s->admin->accounts, user)
+                           ? ph_store_user_get(s->admin->db, user, s->arena, &row, s->err)
+                           : PH_ENOTFOUND;
     const struct ph_bytes entry = ph_person_entry(&row);
-    if (result == PH_OK && s->user.len == 0 &&
+    if (result == PH_OK && !ph_id_is_set(s->match->user) &&
         (entry.len > 0 && s->person->entry.len > 0 ? ph_bytes_eq(entry, s->person->entry) : !needs_entry)) {
-        s->user = name;
+        s->match->user = user;
     }
-    s->is_taken = s->is_taken || (result == PH_OK && !needs_entry);
+    s->match->is_taken |= result == PH_OK && !needs_entry;
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-static int offer_entry(struct search *s)
+/* *OUT_USER is not set if ADDRESS has no user. */
+static int look_up(const struct search *s, struct ph_bytes address, struct ph_id *out_user)
 {
-    struct ph_bytes linked = {0};
-    PH_TRY(s->person->name.len > 0 ? offer(s, s->person->name, true) : PH_OK);
+    const int result = address.len > 0 ? ph_user_find(s->admin->accounts, address, s->arena, out_user, s->err)
+                                       : PH_ENOTFOUND;
+    *out_user = result == PH_OK ? *out_user : PH_NO_ID;
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+static int offer_linked(const struct search *s)
+{
+    struct ph_id linked = {0};
+    struct ph_id ignored = {0};
     PH_TRY(ph_store_directory_link_get(s->admin->db, s->person->entry, s->arena, &linked, s->err));
-    int result = PH_OK;
-    if (linked.len > 0) {
-        result = ph_user_check(s->admin->accounts, linked, s->err); /* may rename the account */
-        result = result == PH_OK || result == PH_ENOTFOUND
-                     ? ph_store_directory_link_get(s->admin->db, s->person->entry, s->arena, &linked, s->err)
-                     : result;
+    if (!ph_user_is_current(s->admin->accounts, linked)) {
+        return PH_OK;
     }
-    return result == PH_OK && linked.len > 0 ? offer(s, linked, true) : result;
+    PH_TRY(look_up(s, ph_user_name(s->admin->accounts, linked), &ignored)); /* may rename the account */
+    return offer(s, linked, true);
 }
 
 int ph_person_find(const struct ph_admin *admin, const struct ph_person *person, struct ph_arena *arena,
                    struct ph_person_match *out_match, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(admin->accounts);
-    struct search s = {.admin = admin, .person = person, .arena = arena, .err = err};
-    struct ph_bytes name;
-    int result = person->name.len > 0 ? ph_user_check(admin->accounts, person->name, err) : PH_ENOTFOUND;
-    s.is_taken = result == PH_OK;
-    result = result == PH_ENOTFOUND ? PH_OK : result;
-    result = result == PH_OK && person->entry.len > 0 ? offer_entry(&s) : result;
-    if (result == PH_OK && ph_identity_find(states, person->key, arena, &name)) {
-        result = offer(&s, name, false);
+    const struct search s = {admin, person, out_match, arena, err};
+    struct ph_id namesake = {0};
+    *out_match = (struct ph_person_match){0};
+    PH_TRY(look_up(&s, person->name, &namesake));
+    out_match->is_taken = ph_id_is_set(namesake);
+    if (person->entry.len > 0) {
+        PH_TRY(offer(&s, namesake, true));
+        PH_TRY(offer_linked(&s));
     }
-    *out_match = (struct ph_person_match){.user = s.user};
-    if (s.user.len > 0) {
-        out_match->verdict = ph_bytes_eq(s.user, person->name) ? PH_VERDICT_SAME : PH_VERDICT_CHANGED;
-    } else {
-        out_match->verdict = s.is_taken ? PH_VERDICT_ANOTHERS : PH_VERDICT_MISSING;
-        out_match->is_removed = ph_identity_was_removed(states, person->key, arena);
+    PH_TRY(offer(&s, person->id, false));
+    if (!ph_id_is_set(out_match->user)) {
+        const struct ph_address_row row = ph_address_row(states, ph_id_address(states, person->id));
+        out_match->is_ended = !ph_id_is_current(states, person->id);
+        out_match->is_removed = out_match->is_ended &&
+                                (ph_id_eq(row.previous, person->id) || ph_id_is_renamed(states, person->id));
     }
-    return result;
+    return PH_OK;
 }
 
 struct skipping {
     const struct ph_admin *admin;
-    const struct ph_admin *other;
     struct ph_error *err;
 };
 
-static int skip_key(struct ph_bytes other_name, void *ctx)
+/* Ends USER, an id of the other store, if it is still due here. */
+static int skip_id(struct ph_id user, void *ctx)
 {
     const struct skipping *s = ctx;
-    struct ph_account_states *states = ph_accounts_states(s->admin->accounts);
-    PH_LOCAL_ARENA(arena);
-    struct ph_bytes name;
-    const struct ph_bytes key = ph_identity_key(ph_accounts_states(s->other->accounts), other_name, &arena);
-    const int result = ph_identity_find(states, key, &arena, &name)
-                           ? ph_store_user_check(s->admin->db, name, s->err)
-                           : PH_OK;
-    return result == PH_ENOTFOUND ? ph_identity_skip_key(states, name, s->err) : result;
+    struct ph_accounts *accounts = s->admin->accounts;
+    int result = ph_user_is_current(accounts, user) ? ph_store_user_check(s->admin->db, user, s->err) : PH_OK;
+    result = result == PH_ENOTFOUND ? ph_group_check(accounts, ph_user_name(accounts, user), s->err) : result;
+    return result == PH_ENOTFOUND ? ph_id_end(accounts, user, s->err) : result;
 }
 
-int ph_person_skip_keys(const struct ph_admin *admin, const struct ph_admin *other, struct ph_error *err)
+int ph_person_skip_ids(const struct ph_admin *admin, const struct ph_admin *other, struct ph_error *err)
 {
-    return ph_store_user_each(other->db, PH_BYTES(""), PH_BYTES(""), skip_key,
-                              &(struct skipping){admin, other, err}, err);
+    return ph_store_user_each(other->db, PH_BYTES(""), PH_BYTES(""), skip_id, &(struct skipping){admin, err},
+                              err);
 }

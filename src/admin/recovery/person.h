@@ -1,38 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the account that a person of another store has in this one (docs/adr/0021-account-identity.md). Threads: any. Blocking. */
+/*
+ * Finds the account that a person of another store has in this one. That is the one with the same id, unless a directory entry shows
+ * otherwise: two stores that have diverged can give one id to two people, and two ids to one. Threads: any. Blocking.
+ */
 #ifndef PH_ADMIN_RECOVERY_PERSON_H
 #define PH_ADMIN_RECOVERY_PERSON_H
 
+#include "account/ids.h"
 #include "admin/core/operations.h"
-
-/* How a store has an account or a record of another store. */
-enum ph_verdict {
-    PH_VERDICT_SAME,
-    PH_VERDICT_MISSING,
-    PH_VERDICT_CHANGED, /* an account has another name */
-    PH_VERDICT_ANOTHERS /* it is missing, and another person has its name or its key */
-};
 
 /* An account in the other store. */
 struct ph_person {
-    struct ph_bytes key;
-    struct ph_bytes name;  /* may be empty */
+    struct ph_id id;
+    struct ph_bytes name;  /* its address there; may be empty */
     struct ph_bytes entry; /* the id of its directory entry, or empty */
 };
 
 struct ph_person_match {
-    enum ph_verdict verdict;
-    struct ph_bytes user; /* empty: the person has no account here */
-    bool is_removed;      /* by this store */
+    struct ph_id user; /* not set: the person has no account here, and the flags apply */
+    bool is_taken;     /* another person has the address or the id */
+    bool is_ended;     /* the id is not current here, which this store need not have known */
+    bool is_removed;   /* this store shows that it has ended the id */
 };
 
-/* The directory entry decides first, and then the key. A lookup applies the directory's changes, as a delivery does. */
+/* The directory entry decides first, and then the id. A lookup applies the directory's changes, as a delivery does. */
 int ph_person_find(const struct ph_admin *admin, const struct ph_person *person, struct ph_arena *arena,
                    struct ph_person_match *out_match, struct ph_error *err) PH_MUST_USE;
 
 /* Makes sure that no later user of ADMIN's store is taken for one that only OTHER has. */
-int ph_person_skip_keys(const struct ph_admin *admin, const struct ph_admin *other,
-                        struct ph_error *err) PH_MUST_USE;
+int ph_person_skip_ids(const struct ph_admin *admin, const struct ph_admin *other,
+                       struct ph_error *err) PH_MUST_USE;
 
 struct ph_user_row;
 /* Returns the id of the directory entry of ROW, or nothing. */

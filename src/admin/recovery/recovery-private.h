@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_RECOVERY_PRIVATE_H
 #define PH_ADMIN_RECOVERY_PRIVATE_H
 
-#include "account/account_state.h"
+#include "account/ids.h"
 #include "admin/recovery/recovery.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/source_info.h"
@@ -15,9 +15,9 @@ struct ph_recovery_run {
     struct ph_buf baseline;           /* sorted; as it was when the run began */
     struct ph_buf recovered;          /* keys that the live store has not recorded yet */
     struct ph_account_states *states; /* of the old store */
-    struct ph_bytes chosen;           /* the key of recovery->user */
+    struct ph_id chosen;              /* of recovery->user, in the old store */
     const char *restore; /* identifies the restore that replaced the old store; NULL after a promotion */
-    json_t *added;       /* the users that this run has added, or would, as a set */
+    json_t *added;       /* the ids of the users that this run has added, or would, as a set */
     struct ph_arena *arena;
     struct ph_error *err;
 };
@@ -37,16 +37,18 @@ int ph_recovery_note(struct ph_recovery_run *run) PH_MUST_USE;
 
 struct ph_recovery_account {
     const char *old_name;
-    const char *user; /* in the live store; NULL: the person has no account there */
+    const char *user; /* the address in the live store; NULL: the person has no account there */
+    struct ph_id id;  /* of USER */
     bool is_removed;  /* by the live store */
+    bool is_ended;    /* the old id is not current there */
     bool is_new;      /* the live store has never had it, and its name is free */
 };
 
-/* Finds the live account of the old account KEY (account/identity.h). */
-int ph_recovery_locate(struct ph_recovery_run *run, struct ph_bytes key,
+/* Finds the live account of the old account ID. */
+int ph_recovery_locate(struct ph_recovery_run *run, struct ph_id id,
                        struct ph_recovery_account *out_account) PH_MUST_USE;
 /* The same, but adds a new account. */
-int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
+int ph_recovery_provide(struct ph_recovery_run *run, struct ph_id id,
                         struct ph_recovery_account *out_account) PH_MUST_USE;
 /* Adds the domains that only the old store has. */
 int ph_recovery_domains(struct ph_recovery_run *run) PH_MUST_USE;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the live account of an old one. The step "account" (admin/operations/mail/recover.h) decides who is the same person. */
 #include "account/address.h"
-#include "account/identity.h"
 #include "admin/account/account_restore.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "store/account/user.h"
 #include "store/mailbox/acl.h"
@@ -15,46 +15,41 @@ const char *ph_recovery_text(struct ph_recovery_run *run, const json_t *object, 
     return text == NULL ? NULL : ph_arena_strdup(run->arena, ph_bytes_str(text));
 }
 
-/* *OUT_ROW has no name if the old store has no such user. */
-static int locate(struct ph_recovery_run *run, struct ph_bytes key, const char *into,
-                  struct ph_user_row *out_row, struct ph_recovery_account *out)
+int ph_recovery_locate(struct ph_recovery_run *run, struct ph_id id, struct ph_recovery_account *out_account)
 {
-    struct ph_bytes name = {0};
+    const char *key = ph_arena_strdup(run->arena, id.text);
+    const bool was_here = ph_baseline_has(&run->baseline, PH_BASELINE_ACCOUNT, id.text);
+    struct ph_user_row row = {0};
     json_auto_t *answer = NULL;
-    *out_row = (struct ph_user_row){0};
-    int result = ph_identity_find(run->states, key, run->arena, &name)
-                     ? ph_store_user_get(run->old.db, name, run->arena, out_row, run->err)
-                     : PH_ENOTFOUND;
-    *out = (struct ph_recovery_account){.old_name = ph_arena_strdup(run->arena, name)};
-    if (result != PH_OK && result != PH_ENOTFOUND) {
-        return result;
+    *out_account =
+        (struct ph_recovery_account){.old_name = ph_arena_strdup(run->arena, ph_id_address(run->states, id))};
+    const int found = ph_id_is_current(run->states, id)
+                          ? ph_store_user_get(run->old.db, id, run->arena, &row, run->err)
+                          : PH_ENOTFOUND;
+    PH_TRY(found == PH_ENOTFOUND ? PH_OK : found);
+    json_t *arguments =
+        json_pack("{s:s, s:s, s:s, s:s, s:s*, s:s*}", "step", "account", "key", key, "name",
+                  out_account->old_name, "entry", ph_arena_strdup(run->arena, ph_person_entry(&row)), "user",
+                  ph_id_eq(id, run->chosen) ? run->recovery->into : NULL, "source", run->restore);
+    if (!was_here) {
+        json_object_set_new(arguments, "added", json_integer(ph_person_password_mark(&row)));
     }
-    out_row->name = result == PH_OK ? name : PH_BYTES("");
-    const char *entry = ph_arena_strdup(run->arena, ph_person_entry(out_row));
-    json_t *arguments = json_pack("{s:s, s:s, s:s, s:s, s:s*, s:s*}", "step", "account", "key",
-                                  ph_arena_strdup(run->arena, key), "name", out->old_name, "entry", entry,
-                                  "user", into, "source", run->restore);
-    if (ph_baseline_has(&run->baseline, PH_BASELINE_ACCOUNT, PH_BYTES("")) &&
-        !ph_baseline_has(&run->baseline, PH_BASELINE_ACCOUNT, key)) {
-        json_object_set_new(arguments, "added", json_integer(ph_person_password_mark(out_row)));
+    PH_TRY(ph_recovery_ask(run, arguments, NULL, NULL, &answer));
+    out_account->user = ph_recovery_text(run, answer, "user");
+    if (out_account->user != NULL) {
+        out_account->id = ph_id_stored(ph_bytes_str(ph_recovery_text(run, answer, "key")));
+        return PH_OK;
     }
-    result = ph_recovery_ask(run, arguments, NULL, NULL, &answer);
-    out->user = ph_recovery_text(run, answer, "user");
-    out->is_removed = json_is_true(json_object_get(answer, "removed"));
-    out->is_new = json_is_true(json_object_get(answer, "new")) && out_row->name.len > 0;
-    return result;
-}
-
-int ph_recovery_locate(struct ph_recovery_run *run, struct ph_bytes key,
-                       struct ph_recovery_account *out_account)
-{
-    struct ph_user_row row;
-    const int result =
-        locate(run, key, ph_bytes_eq(key, run->chosen) ? run->recovery->into : NULL, &row, out_account);
-    if (out_account->is_new && json_object_get(run->added, out_account->old_name) != NULL) {
+    out_account->is_ended = ph_json_flag(answer, "ended");
+    /* A restore also ends the ids that only the replaced store has (ph_person_skip_ids). */
+    out_account->is_removed =
+        was_here ? out_account->is_ended : run->restore == NULL && ph_json_flag(answer, "removed");
+    out_account->is_new = found == PH_OK && !out_account->is_removed && !ph_json_flag(answer, "taken");
+    if (out_account->is_new && json_object_get(run->added, key) != NULL) { /* in a dry run */
         out_account->user = out_account->old_name;
+        out_account->id = ph_id_stored(ph_bytes_str(key));
     }
-    return result;
+    return PH_OK;
 }
 
 struct denying {
@@ -85,10 +80,11 @@ static int note_rights(const struct ph_acl_row *row, void *ctx)
     return PH_OK;
 }
 
-/* Copies the negative rights of NAME before the user is added. Without them, a share with anyone would open more than it did. */
-static int copy_denials(struct ph_recovery_run *run, const char *name)
+/* Copies the negative rights of USER before the user is added. Without them, a share with anyone would open more than it did. */
+static int copy_denials(struct ph_recovery_run *run, struct ph_id user)
 {
-    struct denying d = {run, ph_arena_printf(run->arena, "-%s", name)};
+    const char *key = ph_arena_strdup(run->arena, user.text);
+    struct denying d = {run, ph_arena_printf(run->arena, "-%s", key)};
     struct ph_value params[1];
     const struct ph_db_read read = ph_store_acl_mailboxes_read(ph_bytes_str(d.identifier), params);
     int result = ph_db_query_each(run->old.db, &read, 1, NULL, take_mailboxes, &d, run->err);
@@ -100,7 +96,7 @@ static int copy_denials(struct ph_recovery_run *run, const char *name)
         if (result == PH_OK && d.rights != NULL) {
             result = ph_recovery_ask(
                 run,
-                json_pack("{s:s, s:s, s:s, s:s}", "step", "deny", "id", id, "name", name, "rights", d.rights),
+                json_pack("{s:s, s:s, s:s, s:s}", "step", "deny", "id", id, "key", key, "rights", d.rights),
                 NULL, NULL, NULL);
         }
     }
@@ -108,15 +104,15 @@ static int copy_denials(struct ph_recovery_run *run, const char *name)
     return result;
 }
 
-int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
-                        struct ph_recovery_account *out_account)
+int ph_recovery_provide(struct ph_recovery_run *run, struct ph_id id, struct ph_recovery_account *out_account)
 {
     const struct ph_recovery *recovery = run->recovery;
-    PH_TRY(ph_recovery_locate(run, key, out_account));
+    PH_TRY(ph_recovery_locate(run, id, out_account));
     if (out_account->user != NULL || !out_account->is_new) {
         return PH_OK;
     }
     const char *name = out_account->old_name;
+    const char *key = ph_arena_strdup(run->arena, id.text);
     const struct ph_account_restore restore = {.user = name,
                                                .backup_user = name,
                                                .is_dry = recovery->is_dry,
@@ -125,14 +121,14 @@ int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
     struct ph_user_row row = {0};
     json_auto_t *settings = json_object();
     json_auto_t *answer = NULL;
-    PH_TRY(ph_store_user_get(run->old.db, ph_bytes_str(name), run->arena, &row, run->err));
-    PH_TRY(copy_denials(run, name));
-    PH_TRY(ph_account_restore_login(&restore, recovery->old, &row, ph_arena_strdup(run->arena, key), settings,
-                                    &answer, run->err));
+    PH_TRY(ph_store_user_get(run->old.db, id, run->arena, &row, run->err));
+    PH_TRY(copy_denials(run, id));
+    PH_TRY(ph_account_restore_login(&restore, recovery->old, &row, key, settings, &answer, run->err));
     if (!json_is_true(json_object_get(answer, "exists"))) {
         out_account->user = name;
-        json_object_set_new(run->added, name, json_true());
-        ph_baseline_put(&run->recovered, PH_BASELINE_ACCOUNT, key);
+        out_account->id = ph_id_stored(ph_bytes_str(key));
+        json_object_set_new(run->added, key, json_true());
+        ph_baseline_put(&run->recovered, PH_BASELINE_ACCOUNT, id.text);
         recovery->user_added(recovery->ctx, name, ph_bytes_eq(row.alg, PH_BYTES("ldap")));
     }
     return PH_OK;
@@ -159,15 +155,15 @@ int ph_recovery_choose(struct ph_recovery_run *run)
 {
     struct ph_recovery_account account;
     struct ph_bytes name = {0};
-    int result = ph_address_canonical(ph_bytes_str(run->recovery->user), run->arena, &name, run->err);
-    if (result == PH_OK && !ph_identity_is_vacant(run->states, name)) {
-        result = ph_store_user_check(run->old.db, name, run->err);
-    }
-    if (result == PH_ENOTFOUND) {
+    PH_TRY(ph_address_canonical(ph_bytes_str(run->recovery->user), run->arena, &name, run->err));
+    const struct ph_address_row row = ph_address_row(run->states, name);
+    const int result = ph_store_user_check(run->old.db, row.id, run->err);
+    if (result == PH_ENOTFOUND && !ph_id_is_set(row.previous)) {
         return ph_fail(run->err, result, "the old store has no user %.120s", run->recovery->user);
     }
-    run->chosen = ph_identity_latest(run->states, name, run->arena);
-    return result == PH_OK ? ph_recovery_locate(run, run->chosen, &account) : result;
+    run->chosen = result == PH_OK ? row.id : row.previous;
+    return result == PH_OK || result == PH_ENOTFOUND ? ph_recovery_locate(run, run->chosen, &account)
+                                                     : result;
 }
 
 const char *ph_recovery_advice(struct ph_recovery_run *run, const struct ph_recovery_account *account)

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the changes that are not recovered in the terms of the commands that make them. */
 #include "account/holds.h"
-#include "account/identity.h"
 #include "account/record_rows.h"
 #include "admin/account/rule_types.h"
+#include "admin/recovery/person.h"
 #include "admin/recovery/recovery-private.h"
 #include "base/local.h"
 #include "store/account/user.h"
@@ -44,13 +44,13 @@ static int read_live_table(void *ctx, const char *table, struct ph_buf *out, str
 
 /* ---- Users ---- */
 
-/* A row starts with the name, and then has the password and its algorithm. */
-static bool has_same_password(const struct describing *d, const struct ph_flat_row *old, const char *user)
+/* A row starts with the id, and then has the password and its algorithm. */
+static bool has_same_password(const struct describing *d, const struct ph_flat_row *old, struct ph_id user)
 {
     for (struct ph_bytes rest = ph_buf_view(&d->live_users); rest.len > 0;) {
         struct ph_flat_row row = {0};
         if (ph_flat_row_decode(ph_flat_row_take(&rest), "ttt", &row, NULL) == PH_OK &&
-            ph_bytes_eq(row.at[0].bytes, ph_bytes_str(user))) {
+            ph_bytes_eq(row.at[0].bytes, user.text)) {
             return ph_bytes_eq(row.at[1].bytes, old->at[1].bytes) &&
                    ph_bytes_eq(row.at[2].bytes, old->at[2].bytes);
         }
@@ -63,67 +63,70 @@ static bool is_in_directory(const struct ph_flat_row *row)
     return ph_bytes_eq(row->at[1].bytes, PH_BYTES("ldap")) || ph_bytes_eq(row->at[2].bytes, PH_BYTES("ldap"));
 }
 
-/* Reports the removal of the account that has NAME here. A rename is reported with the row of the new name. */
-static int describe_removal(struct describing *d, const char *name, bool is_reused)
-{
-    struct ph_recovery_run *run = d->run;
-    struct ph_bytes present = {0};
-    json_auto_t *answer = NULL;
-    const int result = ph_recovery_ask(
-        run, json_pack("{s:s, s:s, s:I}", "step", "holder", "name", name, "at", (json_int_t)INT64_MAX), NULL,
-        NULL, &answer);
-    const struct ph_bytes key = ph_bytes_str(ph_recovery_text(run, answer, "key"));
-    if (result == PH_OK && (ph_identity_was_removed(run->states, key, run->arena) ||
-                            (!is_reused && (!ph_identity_find(run->states, key, run->arena, &present) ||
-                                            ph_bytes_eq(present, ph_bytes_str(name)))))) {
-        report(d, "user", name, "removed");
-    }
-    return result;
-}
-
 static int describe_user(struct describing *d, const struct ph_flat_row *old, const struct ph_flat_row *live)
 {
     struct ph_recovery_run *run = d->run;
-    const char *name = text_of(run, (old != NULL ? old : live)->at[0].bytes);
+    const struct ph_id id = ph_id_stored((old != NULL ? old : live)->at[0].bytes);
     struct ph_recovery_account account;
-    PH_TRY(live != NULL ? describe_removal(d, name, old != NULL) : PH_OK);
     /* Additions and renames in the directory apply here too. */
-    if (old == NULL || (is_in_directory(old) && (live == NULL || is_in_directory(live)))) {
+    if (old != NULL && (!ph_id_is_current(run->states, id) ||
+                        (is_in_directory(old) && (live == NULL || is_in_directory(live))))) {
         return PH_OK;
     }
-    const struct ph_bytes key = ph_identity_key(run->states, ph_bytes_str(name), run->arena);
-    PH_TRY(ph_recovery_locate(run, key, &account));
-    if (account.is_removed || json_object_get(run->added, name) != NULL) {
+    PH_TRY(ph_recovery_locate(run, id, &account));
+    if (account.is_removed || json_object_get(run->added, text_of(run, id.text)) != NULL) {
         return PH_OK;
     }
-    if (account.user == NULL) {
-        report(d, "user", name,
+    if (old == NULL) {
+        report(d, "user", account.user != NULL ? account.user : account.old_name, "removed");
+    } else if (account.user == NULL) {
+        report(d, "user", account.old_name,
                account.is_new ? "added" : "added; the address belongs to another account here");
-        return PH_OK;
-    }
-    if (strcmp(account.user, name) != 0 &&
-        ph_account_state_get(run->states, PH_ACCOUNT_NAME, key, NULL, NULL)) {
-        report(d, "user", account.user, ph_arena_printf(run->arena, "renamed to %s", name));
-    }
-    if (!has_same_password(d, old, account.user)) {
+    } else if (!has_same_password(d, old, account.id)) {
         report(d, "password of", account.user, "changed");
+    }
+    return PH_OK;
+}
+
+/* The rename of a group or an alias is part of that of its domain. */
+static int describe_rename(struct describing *d, struct ph_id id)
+{
+    struct ph_recovery_run *run = d->run;
+    struct ph_recovery_account account;
+    struct ph_user_row row = {0};
+    const int result = ph_store_user_get(run->old.db, id, run->arena, &row, run->err);
+    if (result != PH_OK || ph_person_entry(&row).len > 0) {
+        return result == PH_ENOTFOUND ? PH_OK : result;
+    }
+    PH_TRY(ph_recovery_locate(run, id, &account));
+    if (account.user != NULL && strcmp(account.user, account.old_name) != 0) {
+        report(d, "user", account.user, ph_arena_printf(run->arena, "renamed to %s", account.old_name));
     }
     return PH_OK;
 }
 
 /* ---- Mappings, states and rules ---- */
 
-/* A row has the local part, the domain, and the target after its type and a colon. */
+/* Returns the address of a reference in the old store, or the last one. */
+static const char *address_of(const struct ph_recovery_run *run, struct ph_bytes reference)
+{
+    const struct ph_bytes address = ph_reference_follow(run->states, reference, run->arena);
+    return text_of(run, address.len > 0 ? address
+                                        : ph_id_address(run->states, ph_reference_id(reference, run->arena)));
+}
+
+/* A row has the two parts of the source's id, and the target after its type and a colon. */
 static void describe_mapping(struct describing *d, const struct ph_flat_row *row, const char *verb)
 {
     const struct ph_recovery_run *run = d->run;
     const struct ph_bytes mapping = row->at[2].bytes;
     const size_t colon = ph_bytes_find(mapping, ':');
     const bool has_type = colon < mapping.len;
+    const char *source =
+        ph_arena_printf(run->arena, "%s@%s", text_of(run, row->at[0].bytes), text_of(run, row->at[1].bytes));
     report(d, has_type ? text_of(run, ph_bytes_first(mapping, colon)) : "alias",
-           ph_arena_printf(run->arena, "%s@%s to %s", text_of(run, row->at[0].bytes),
-                           text_of(run, row->at[1].bytes),
-                           text_of(run, has_type ? ph_bytes_from(mapping, colon + 1) : mapping)),
+           ph_arena_printf(run->arena, "%s to %s", address_of(run, ph_bytes_str(source)),
+                           address_of(run, has_type ? ph_bytes_from(mapping, colon + 1) : mapping)),
            verb);
 }
 
@@ -152,11 +155,11 @@ static void describe_hold(struct describing *d, struct ph_bytes name, const char
 {
     const struct ph_recovery_run *run = d->run;
     const struct ph_bytes subject = ph_bytes_first(name, ph_bytes_find(name, '\t'));
-    report(d, "legal hold on", text_of(run, ph_hold_name(run->states, subject, run->arena)),
+    report(d, "legal hold on", text_of(run, ph_hold_name(run->states, subject)),
            strcmp(verb, "added") == 0 ? "ADDED; repeat `hold add` now" : verb);
 }
 
-/* The other states without a label are bookkeeping of renames, removals and ACLs. */
+/* The other states without a label are bookkeeping of addresses, removals and ACLs. */
 static int describe_state(struct describing *d, const struct ph_record_kind *kind, struct ph_bytes name,
                           const char *verb)
 {
@@ -176,14 +179,16 @@ static int describe_state(struct describing *d, const struct ph_record_kind *kin
                                text_of(run, ph_bytes_from(name, tab + 2))));
         return PH_OK;
     }
+    const struct ph_id id = ph_id_stored(ph_bytes_first(name, ph_bytes_find(name, '\t')));
+    if (state == PH_ACCOUNT_NAME) {
+        return describe_rename(d, id);
+    }
     const bool is_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_CLOSED;
     if (!is_access && kind->label == NULL) {
         return PH_OK;
     }
-    int result = ph_store_user_check(run->old.db, name, run->err);
-    result = result == PH_OK
-                 ? ph_recovery_locate(run, ph_identity_key(run->states, name, run->arena), &account)
-                 : result;
+    int result = ph_store_user_check(run->old.db, id, run->err);
+    result = result == PH_OK ? ph_recovery_locate(run, id, &account) : result;
     /* A missing account is listed itself. */
     if (result != PH_OK || account.is_removed || (!is_access && account.user == NULL)) {
         return result == PH_ENOTFOUND ? PH_OK : result;
@@ -210,7 +215,7 @@ static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
 {
     struct describing *d = ctx;
     const struct ph_flat_row *row = old != NULL ? old : live;
-    enum ph_account_state state = PH_ACCOUNT_HOLDERS;
+    enum ph_account_state state = PH_ACCOUNT_ADDRESS;
     struct ph_bytes name = {0};
     if (strcmp(table, "user") == 0) {
         return describe_user(d, old, live);
@@ -227,10 +232,6 @@ static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
         describe_hold(d, name, verb_of(old, live));
     } else if (kind->is_rule) {
         describe_rule(d, state, name, verb_of(old, live));
-    } else if (kind->owner == PH_OWNER_KEY && kind->label != NULL) {
-        name = ph_bytes_first(name, ph_bytes_find(name, '\t'));
-        (void)ph_identity_find(d->run->states, name, d->run->arena, &name);
-        report(d, kind->label, text_of(d->run, name), verb_of(old, live));
     } else {
         return describe_state(d, kind, name, verb_of(old, live));
     }

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Recovers the messages of each account. Accounts are matched by identity and mailboxes by id, so both may have been renamed on
+ * Recovers the messages of each account. Accounts and mailboxes are matched by id, so both may have been renamed on
  * either side. The ids of an account's recovered messages are recorded when it is done. After an interruption before that, the import
  * records of each mailbox prevent duplicates.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "account/identity.h"
 #include "admin/account/account_restore.h"
 #include "admin/account/salvage.h"
 #include "admin/recovery/recovery-private.h"
@@ -19,7 +18,6 @@
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/subscriptions.h"
-#include "store/account/user.h"
 #include "store/mailbox/path.h"
 #include "store/message/state.h"
 
@@ -43,6 +41,7 @@ struct folder {
 
 struct account {
     struct ph_recovery_run *run;
+    struct ph_id user; /* in the old store */
     struct ph_account_restore restore;
     PH_ARRAY(struct folder) folders; /* that have missing messages */
     struct folder *folder;           /* being copied */
@@ -159,7 +158,7 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
     free(entries);
     if (folder.missing.count > 0) {
         qsort(folder.missing.items, folder.missing.count, sizeof(struct missing), compare_uids);
-        folder.mailbox.user = ph_bytes_str(a->restore.backup_user);
+        folder.mailbox.user = a->user;
         folder.mailbox.name = ph_arena_bytes(&a->arena, mailbox->name);
         ph_array_push(&a->folders, folder);
     }
@@ -196,7 +195,7 @@ static void report_stranded(struct account *a, const struct ph_recovery_account 
     }
 }
 
-/* Reports whether the live account has mailboxes, but none of the old account. The id of an INBOX depends only on the address. */
+/* Reports whether the live account has mailboxes, but none of the old account. The id of an INBOX depends only on the account's id. */
 static bool has_other_mailboxes(const struct account *a)
 {
     json_t *live = json_object_get(a->live_names, "uid_validities");
@@ -212,9 +211,8 @@ static bool has_other_mailboxes(const struct account *a)
 static int find_user(struct account *a)
 {
     struct ph_recovery_run *run = a->run;
-    const struct ph_bytes key = ph_identity_key(run->states, ph_bytes_str(a->restore.backup_user), &a->arena);
     struct ph_recovery_account found;
-    PH_TRY(ph_recovery_provide(run, key, &found));
+    PH_TRY(ph_recovery_provide(run, a->user, &found));
     if (found.user == NULL) {
         report_stranded(a, &found);
     }
@@ -226,7 +224,7 @@ static int find_user(struct account *a)
     PH_TRY(ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "mailboxes", "user", found.user), NULL,
                            &a->live_first_ids, &a->live_names));
     /* A lost row may have recorded that the address passed to another person. */
-    if (run->recovery->lacks_settings && !found.is_new && !ph_bytes_eq(key, run->chosen) &&
+    if (run->recovery->lacks_settings && !found.is_new && !ph_id_eq(a->user, run->chosen) &&
         has_other_mailboxes(a)) {
         a->restore.user = NULL;
         report_stranded(a, &found);
@@ -389,8 +387,8 @@ static int recover_folders(struct account *a)
 {
     struct ph_recovery_run *run = a->run;
     const char *user = a->restore.backup_user;
-    int result = ph_subscription_list(run->old.mailboxes, &administrator, ph_bytes_str(user),
-                                      note_subscription, a, run->err);
+    int result =
+        ph_subscription_list(run->old.mailboxes, &administrator, a->user, note_subscription, a, run->err);
     result = ph_recovery_skip_damage(run, result, ph_arena_printf(&a->arena, "subscriptions of %s", user));
     result = result == PH_OK ? find_user(a) : result;
     if (result == PH_OK && a->restore.user != NULL) {
@@ -408,14 +406,15 @@ static int recover_folders(struct account *a)
     return result;
 }
 
-static int recover_account(struct ph_bytes user, void *ctx)
+static int recover_account(struct ph_id user, void *ctx)
 {
     struct ph_recovery_run *run = ctx;
     const struct ph_recovery *recovery = run->recovery;
-    struct account a = {.run = run, .old_ids = json_object(), .live_first_ids = PH_BUF(SIZE_MAX)};
+    struct account a = {
+        .run = run, .user = user, .old_ids = json_object(), .live_first_ids = PH_BUF(SIZE_MAX)};
     ph_arena_init(&a.arena, 0);
     a.restore = (struct ph_account_restore){
-        .backup_user = ph_arena_strdup(&a.arena, user),
+        .backup_user = ph_arena_strdup(&a.arena, ph_id_address(run->states, user)),
         .is_dry = recovery->is_dry,
         .spool_directory = run->old.spool_directory,
         .backup = recovery->old_peer,
@@ -431,7 +430,7 @@ static int recover_account(struct ph_bytes user, void *ctx)
         result = recover_folders(&a);
     } else if (result == PH_OK && run->restore != NULL) {
         struct ph_recovery_account ignored;
-        result = ph_recovery_provide(run, ph_identity_key(run->states, user, &a.arena), &ignored);
+        result = ph_recovery_provide(run, user, &ignored);
     }
     if (ph_recovery_is_local_error(result)) {
         recovery->problem(recovery->ctx, a.restore.backup_user, run->err->text);
@@ -451,5 +450,5 @@ static int recover_account(struct ph_bytes user, void *ctx)
 
 int ph_recovery_mail(struct ph_recovery_run *run)
 {
-    return ph_store_user_each(run->old.db, PH_BYTES(""), PH_BYTES(""), recover_account, run, run->err);
+    return ph_user_list(run->recovery->old->accounts, PH_BYTES(""), recover_account, run, run->err);
 }

@@ -1,29 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Recovers queued mail. Its names refer to the accounts that had them at queue time (delivery/expand/queued_names.h), and the two
- * stores may disagree. Such a message is queued again under the present names of the same people, or refused if one has no account.
+ * Recovers queued mail. Its ids (queue/message.h) are those of the old store, and the live one may have others for the same people.
+ * The message gets those, or is refused if one of them has no account.
  */
 #include <stdlib.h>
 
-#include "account/address.h"
-#include "account/identity.h"
+#include "account/domain_settings.h"
 #include "admin/recovery/recovery-private.h"
+#include "base/json.h"
 #include "base/local.h"
+#include "delivery/expand/holders.h"
 #include "jmap/account/submission_track.h"
 #include "migrate/store/queued.h"
 #include "store/account/submission.h"
 #include "store/account/user.h"
 
-struct parties {
-    struct ph_recovery_run *run;
-    const struct ph_queue_message *message;
-    json_t *names; /* the present name for each address that must change */
-    bool differs;  /* the live store would resolve a name differently */
-    const char *
-        removed; /* the advice for an account that both stores know as the holder, and the live one has removed */
-};
-
-/* ---- Names ---- */
+/* ---- Ids ---- */
 
 static int add_target(void *ctx, json_t *item, struct ph_error *err)
 {
@@ -41,119 +33,84 @@ static int list_targets(struct ph_recovery_run *run, struct ph_bytes name, json_
                     NULL, &sink, &answer, run->err);
 }
 
-/* Sets *OUT_KEY to the old account that NAME means, or leaves it empty. */
-static int find_old_holder(const struct parties *p, struct ph_bytes name, struct ph_bytes *out_key)
+/* *ID is no account in the old store. Its address may have one here only if it led to that person, as after a rename. */
+static int follow_mapping(struct ph_recovery_run *run, struct ph_id *id)
 {
-    struct ph_recovery_run *run = p->run;
-    const struct ph_holder holder = ph_identity_at(run->states, name, p->message->queued_us, run->arena);
-    const struct ph_bytes present = ph_identity_key(run->states, name, run->arena);
-    const bool was_mapping = holder.is_vacant && (ph_identity_is_vacant(run->states, name) ||
-                                                  ph_bytes_eq(holder.key, PH_BYTES("#")));
-    const struct ph_bytes key = was_mapping ? present : holder.key;
-    const int result = ph_bytes_eq(key, present) ? ph_store_user_check(run->old.db, name, run->err) : PH_OK;
-    *out_key = result == PH_OK ? key : PH_BYTES("");
-    return result == PH_ENOTFOUND ? PH_OK : result;
-}
-
-/* NAME had no account in the old store. It may have one here only if the old address led to that person, as after a rename. */
-static int check_mapping(struct parties *p, const char *name, const json_t *targets, const json_t *live)
-{
-    struct ph_recovery_run *run = p->run;
-    bool is_safe = !json_is_true(json_object_get(live, "is_user"));
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && !is_safe && i < json_array_size(targets); i++) {
-        const struct ph_bytes target = ph_bytes_str(json_string_value(json_array_get(targets, i)));
-        struct ph_recovery_account account;
-        result = ph_recovery_locate(run, ph_identity_key(run->states, target, run->arena), &account);
+    const char *name = ph_arena_strdup(run->arena, ph_id_address(run->states, *id));
+    struct ph_recovery_account account;
+    json_auto_t *targets = json_array();
+    json_auto_t *live = NULL;
+    PH_TRY(ph_recovery_locate(run, *id, &account));
+    if (account.is_removed) {
+        return PH_OK;
+    }
+    PH_TRY(list_targets(run, ph_bytes_str(name), targets));
+    PH_TRY(ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "holder", "name", name), NULL, NULL, &live));
+    bool is_safe = !ph_json_flag(live, "is_user");
+    for (size_t i = 0; !is_safe && i < json_array_size(targets); i++) {
+        PH_TRY(ph_recovery_locate(run, ph_id_of(run->states, ph_json_bytes_of(json_array_get(targets, i))),
+                                  &account));
         is_safe = account.user != NULL && strcmp(account.user, name) == 0;
     }
-    p->differs = p->differs || json_is_true(json_object_get(live, "was_given_up"));
-    return result != PH_OK || is_safe
-               ? result
+    *id = ph_id_stored(ph_bytes_str(ph_recovery_text(run, live, "key")));
+    return is_safe
+               ? PH_OK
                : ph_fail(
                      run->err, PH_ECONFLICT,
                      "%.120s is a user here, but was none in the old store; rename or remove that user, and repeat this command",
                      name);
 }
 
-static int check_account(struct parties *p, const char *address, const char *name,
-                         const struct ph_recovery_account *account, struct ph_bytes key, const json_t *live)
+/* Sets *FIELD if the live store has another id than ID for the same holder. An id that both stores have ended stays. */
+static int follow_id(struct ph_recovery_run *run, struct ph_id id, struct ph_id *field)
 {
-    struct ph_recovery_run *run = p->run;
-    const char *holder = ph_recovery_text(run, live, "user");
-    if (account->user != NULL) {
-        p->differs = p->differs || holder == NULL || strcmp(holder, account->user) != 0 ||
-                     json_is_true(json_object_get(live, "was_vacant"));
-        if (strcmp(account->user, name) != 0) {
-            json_object_set_new(p->names, address, json_string(account->user));
+    struct ph_recovery_account account = {.id = id};
+    const struct ph_bytes domain = ph_domain_of(ph_id_address(run->states, id));
+    const bool is_current = ph_id_is_current(run->states, id);
+    const int result = is_current ? ph_store_user_check(run->old.db, id, run->err) : PH_OK;
+    PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
+    if (result == PH_OK) {
+        PH_TRY(ph_recovery_provide(run, id, &account));
+        if (account.user == NULL) {
+            return account.is_removed || (!is_current && account.is_ended)
+                       ? PH_OK
+                       : ph_fail(run->err, PH_ECONFLICT, "%s", ph_recovery_advice(run, &account));
         }
-        return PH_OK;
+    } else if (domain.len > 0 &&
+               ph_domain_check(run->recovery->old->accounts, domain, NULL) != PH_ENOTFOUND) {
+        PH_TRY(follow_mapping(run, &account.id));
     }
-    p->removed = ph_recovery_advice(run, account);
-    return account->is_removed && ph_bytes_eq(key, ph_bytes_str(ph_recovery_text(run, live, "key")))
-               ? PH_OK
-               : ph_fail(run->err, PH_ECONFLICT, "%s", p->removed);
+    *field = ph_id_eq(account.id, id) ? *field : account.id;
+    return PH_OK;
 }
 
-/* Finds what the canonical *NAME means in the old store, and drops the tag of a subaddress. */
-static int resolve(const struct parties *p, struct ph_bytes *name, struct ph_bytes *out_key,
-                   json_t *out_targets)
+static int follow_address(struct ph_recovery_run *run, const char *address, struct ph_id *holder)
 {
-    struct ph_recovery_run *run = p->run;
-    struct ph_bytes local = {0};
-    struct ph_bytes domain = {0};
-    PH_TRY(find_old_holder(p, *name, out_key));
-    if (out_key->len > 0 || !ph_address_split(*name, &local, &domain)) {
+    const struct ph_admin *old = run->recovery->old;
+    const struct ph_holder_path path =
+        ph_holder_path(old->accounts, old->subaddress_separator, ph_bytes_str(address), run->arena);
+    if (path.count == 0) {
         return PH_OK;
     }
-    const int result = list_targets(run, *name, out_targets);
-    const size_t tag = ph_bytes_find(local, (uint8_t)run->recovery->old->subaddress_separator);
-    if (result != PH_OK || json_array_size(out_targets) > 0 || tag == 0 || tag >= local.len) {
-        return result;
-    }
-    *name = ph_address_join(ph_bytes_first(local, tag), domain, run->arena);
-    PH_TRY(find_old_holder(p, *name, out_key));
-    return out_key->len == 0 ? list_targets(run, *name, out_targets) : PH_OK;
-}
-
-static int check_address(struct parties *p, const char *address)
-{
-    struct ph_recovery_run *run = p->run;
-    struct ph_bytes name = {0};
-    struct ph_bytes local = {0};
-    struct ph_bytes domain = {0};
-    if (address[0] == '\0' || ph_address_canonical(ph_bytes_str(address), run->arena, &name, NULL) != PH_OK ||
-        (ph_address_split(name, &local, &domain) &&
-         ph_domain_check(run->recovery->old->accounts, domain, NULL) == PH_ENOTFOUND)) {
-        return PH_OK;
-    }
-    struct ph_recovery_account account = {0};
-    struct ph_bytes key = {0};
-    json_auto_t *targets = json_array();
-    json_auto_t *live = NULL;
-    PH_TRY(resolve(p, &name, &key, targets));
-    const char *text = ph_arena_strdup(run->arena, name);
-    PH_TRY(key.len > 0 ? ph_recovery_provide(run, key, &account) : PH_OK);
-    PH_TRY(ph_recovery_ask(
-        run,
-        json_pack("{s:s, s:s, s:I}", "step", "holder", "name", text, "at", (json_int_t)p->message->queued_us),
-        NULL, NULL, &live));
-    return key.len > 0 ? check_account(p, address, text, &account, key, live)
-                       : check_mapping(p, text, targets, live);
+    const struct ph_id id = ph_id_is_set(*holder) ? *holder : ph_holder_first(old->accounts, &path);
+    return follow_id(run, ph_id_is_set(id) ? id : ph_id_of(run->states, path.list[path.count - 1]), holder);
 }
 
 /* PH_ECONFLICT: the message could reach, or count as that of, another person. */
-static int check_parties(struct parties *p)
+static int follow_parties(struct ph_recovery_run *run, struct ph_queue_message *message)
 {
-    const struct ph_queue_message *message = p->message;
-    PH_TRY(check_address(p, message->user));
-    PH_TRY(check_address(p, message->sender));
+    const struct ph_id user = ph_queue_user_id(message);
+    const struct ph_id owner = ph_queue_account_id(message);
+    PH_TRY(ph_id_is_set(user) ? follow_id(run, user, &message->user_id) : PH_OK);
+    PH_TRY(ph_id_is_set(owner) ? follow_id(run, owner, &message->origin.owner_id) : PH_OK);
+    PH_TRY(follow_address(run, message->sender, &message->sender_holder));
     for (unsigned i = 0; i < message->recipient_count; i++) {
-        if (message->recipients[i].result.state == PH_QUEUE_PENDING) {
-            PH_TRY(check_address(p, message->recipients[i].address));
+        struct ph_queue_recipient *recipient = &message->recipients[i];
+        if (recipient->result.state == PH_QUEUE_PENDING) {
+            PH_TRY(follow_address(run, recipient->address, &recipient->holder));
         }
     }
-    return p->differs && p->removed != NULL ? ph_fail(p->run->err, PH_ECONFLICT, "%s", p->removed) : PH_OK;
+    return PH_OK;
 }
 
 /* ---- The JMAP submission ---- */
@@ -165,53 +122,34 @@ static bool add_event(const struct ph_submission_event *event, void *ctx)
 }
 
 /* Reads the events (jmap/account/submission_log.h) with which the user can follow and cancel the message. */
-static int read_events(const struct parties *p, json_t *out)
+static int read_events(struct ph_recovery_run *run, const struct ph_queue_message *message, json_t *out)
 {
-    struct ph_recovery_run *run = p->run;
     const struct ph_uuid first = ph_uuid_first_of_us(0);
+    const struct ph_id user = ph_queue_user_id(message);
     struct ph_uuid id;
-    struct ph_bytes user;
-    if (!ph_submission_of(p->message, &id) || !ph_identity_follow(run->states, ph_bytes_str(p->message->user),
-                                                                  p->message->queued_us, run->arena, &user)) {
-        return PH_OK;
-    }
-    const int result = ph_store_submission_events(run->old.db, user, &id, &first, add_event, out, run->err);
-    for (size_t i = 0; p->differs && i < json_array_size(out); i++) {
-        json_t *recipients = json_object_get(json_array_get(out, i), "recipients");
-        for (void *at = json_object_iter(recipients); at != NULL;
-             at = json_object_iter_next(recipients, at)) {
-            const char *queued = json_string_value(json_object_iter_value(at));
-            json_t *name = queued == NULL ? NULL : json_object_get(p->names, queued);
-            if (name != NULL) {
-                json_object_iter_set(recipients, at, name);
-            }
-        }
-    }
-    return result;
+    return ph_submission_of(message, &id) && ph_id_survives(run->states, user, message->queued_us)
+               ? ph_store_submission_events(run->old.db, user, &id, &first, add_event, out, run->err)
+               : PH_OK;
 }
 
 /* ---- The queue ---- */
 
 static int copy_message(struct ph_recovery_run *run, const struct ph_uuid *id)
 {
-    struct ph_buf record = PH_BUF(SIZE_MAX);
+    PH_LOCAL_BUF(old, SIZE_MAX);
+    PH_LOCAL_BUF(record, SIZE_MAX);
+    json_auto_t *events = json_array();
     struct ph_queued queued = {0};
-    struct parties p = {.run = run, .message = &queued.message, .names = json_object()};
-    json_t *events = json_array();
-    int result = ph_queued_read(run->old.queue, id, &record, run->err);
-    result = result == PH_OK ? ph_queued_decode(ph_buf_view(&record), &queued, run->err) : result;
-    result = result == PH_OK ? check_parties(&p) : result;
-    result = result == PH_OK ? read_events(&p, events) : result;
+    int result = ph_queued_read(run->old.queue, id, &old, run->err);
+    result = result == PH_OK ? ph_queued_decode(ph_buf_view(&old), &queued, run->err) : result;
+    result = result == PH_OK ? read_events(run, &queued.message, events) : result;
+    result = result == PH_OK ? follow_parties(run, &queued.message) : result;
     if (result == PH_OK && !run->recovery->is_dry) {
-        result = ph_recovery_ask(run,
-                                 json_pack("{s:s, s:O, s:O*}", "step", "queue", "events", events, "names",
-                                           p.differs ? p.names : NULL),
-                                 &record, NULL, NULL);
+        ph_queued_encode(&queued, &record);
+        result = ph_recovery_ask(run, json_pack("{s:s, s:O}", "step", "queue", "events", events), &record,
+                                 NULL, NULL);
     }
-    json_decref(events);
-    json_decref(p.names);
     free(queued.message.recipients);
-    ph_buf_fini(&record);
     return result;
 }
 

@@ -3,6 +3,7 @@
 #ifndef PH_ADMIN_RECOVERY_RESTORE_PRIVATE_H
 #define PH_ADMIN_RECOVERY_RESTORE_PRIVATE_H
 
+#include "account/ids.h"
 #include "admin/account/account_restore.h"
 #include "admin/recovery/restore.h"
 
@@ -16,7 +17,7 @@ struct ph_restore {
     struct ph_arena arena;
     struct ph_error *err;
     bool is_domain_missing;
-    /* The accounts whose login is in place, by their name in the backup: user, key, was_missing and shares. */
+    /* The accounts whose login is in place, by their address in the backup: user and key (the live address and id), was_missing and shares. */
     json_t *accounts;
     json_t *local_domains; /* of the live store, as a set */
     json_t *tenures;       /* the answers of the live store, by domain */
@@ -64,8 +65,10 @@ bool ph_restore_import(struct ph_restore *r, const struct ph_restore_change *cha
 /* ---- restore_parties.c: the current owners of the backup's addresses ---- */
 
 struct ph_restore_holder {
-    const char *user; /* NULL: the account does not exist */
-    const char *key;
+    const char *user;      /* NULL: the account does not exist */
+    const char *key;       /* the text of its id */
+    const char *address;   /* of that id, whatever has it; NULL: it has ended */
+    const char *due;       /* by "user": the id that the address stands for */
     struct ph_bytes entry; /* the id of its directory entry, if any */
     bool is_suspended;
     uint64_t lockdown_s; /* the time of its last lockdown; 0: none */
@@ -76,6 +79,8 @@ int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
 /* Sets *OUT_NAME to the name that the same person has in the backup, or to nothing. */
 int ph_restore_find_in_backup(struct ph_restore *r, const struct ph_restore_holder *holder,
                               struct ph_bytes *out_name) PH_MUST_USE;
+/* Replaces *ADDRESS by the one with the name that its domain has got since the backup. */
+int ph_restore_follow_domain(struct ph_restore *r, const char **address) PH_MUST_USE;
 bool ph_restore_is_in_domain(const struct ph_restore *r, const char *address);
 
 struct ph_restore_party {
@@ -95,6 +100,10 @@ int ph_restore_compare_mappings(struct ph_restore *r, const char *source, struct
 
 /* ---- restore_customer.c ---- */
 
+/* Finds the last rename from or to DOMAIN in the live store. Both results are NULL unless it followed the backup. */
+int ph_restore_find_rename(struct ph_restore *r, const char *domain, const char **out_from,
+                           const char **out_to) PH_MUST_USE;
+
 /* PH_ECONFLICT, except with --force: DOMAIN has changed hands since the backup, and now has a user whom the backup does not know. */
 int ph_restore_check_customer(struct ph_restore *r, const char *domain) PH_MUST_USE;
 /* Sets *OUT_REASON if nothing but mail may be added to the domain of ADDRESS, because it has another customer now. --force allows it. */
@@ -104,6 +113,11 @@ int ph_restore_check_link(struct ph_restore *r, const char *address, const char 
                           const char **out_reason) PH_MUST_USE;
 
 /* ---- Accounts, their settings, domains and rules ---- */
+
+static inline struct ph_id ph_restore_backup_id(const struct ph_restore *r, const char *address)
+{
+    return ph_user_id(r->backup->accounts, ph_bytes_str(address));
+}
 
 /* Restores the account that NAME means: with --user as the user typed it, and in a domain as the backup has it. */
 int ph_restore_account(struct ph_restore *r, const char *name) PH_MUST_USE;

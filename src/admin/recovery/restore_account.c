@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Restores one account: finds it in both stores (docs/adr/0021-account-identity.md), and adds its login, mail and scripts. */
+/* Restores one account: finds it in both stores, and adds its login, mail and scripts. */
 #include <inttypes.h>
 
 #include "account/address.h"
 #include "account/domain_settings.h"
-#include "account/identity.h"
 #include "admin/account/account_data.h"
 #include "admin/account/script_import.h"
 #include "admin/recovery/access_items.h"
@@ -12,6 +11,8 @@
 #include "base/json.h"
 #include "base/local.h"
 #include "base/thread.h"
+#include "delivery/expand/holders.h"
+#include "delivery/filing/script_ids.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
 
@@ -19,8 +20,8 @@ struct account {
     struct ph_restore *r;
     const char *user;        /* canonical, in the live store */
     const char *backup_user; /* the account's name in the backup */
-    const char *key;      /* of the account (account/identity.h); empty if the destination is another one */
-    const char *live_key; /* the same, unless a directory entry got a new account */
+    const char *key;         /* the text of its id; empty if the destination is another one */
+    const char *live_key;    /* the same, unless the account has another id in the live store */
     struct ph_user_row row;
     bool is_missing;
     struct ph_arena arena;
@@ -95,14 +96,14 @@ static int ask_leased(void *ctx, const char *operation, json_t *arguments, struc
 static int find_in_backup(struct account *a)
 {
     struct ph_restore *r = a->r;
-    struct ph_account_states *states = ph_accounts_states(r->backup->accounts);
     struct ph_restore_holder holder = {0};
     struct ph_bytes name = {0};
     int result = r->domain == NULL ? ph_restore_locate(r, "user", a->user, &holder) : PH_OK;
     result = result == PH_OK && r->domain == NULL ? ph_restore_find_in_backup(r, &holder, &name) : result;
     name = name.len > 0 ? name : ph_bytes_str(a->user);
-    result = result == PH_OK ? ph_store_user_get(r->backup->db, name, &a->arena, &a->row, r->err) : result;
-    a->key = ph_arena_strdup(&a->arena, ph_identity_key(states, name, &a->arena));
+    const struct ph_id id = ph_user_id(r->backup->accounts, name);
+    result = result == PH_OK ? ph_store_user_get(r->backup->db, id, &a->arena, &a->row, r->err) : result;
+    a->key = ph_arena_strdup(&a->arena, id.text);
     a->backup_user = ph_arena_strdup(&a->arena, name);
     return result == PH_ENOTFOUND
                ? ph_fail(r->err, result, "generation %s has no user %.120s; choose another with --generation",
@@ -110,7 +111,8 @@ static int find_in_backup(struct account *a)
                : result;
 }
 
-/* Sets the destination: the account wherever it is now, else the name if it is free, or whatever --into says. */
+/* Sets the destination: the account wherever it is now, else the name if it is free, or whatever --into says. A removed account
+ * returns to its domain, whatever that is called now. */
 static int find_destination(struct account *a)
 {
     struct ph_restore *r = a->r;
@@ -122,6 +124,9 @@ static int find_destination(struct account *a)
     if (result == PH_OK && (into != NULL || present.user != NULL)) {
         result =
             ph_address_canonical(ph_bytes_str(into != NULL ? into : present.user), &a->arena, &name, r->err);
+    } else if (result == PH_OK) {
+        result = ph_restore_follow_domain(r, &a->user);
+        name = ph_bytes_str(a->user);
     }
     a->user = ph_arena_strdup(&a->arena, name);
     result = result == PH_OK ? ph_restore_locate(r, "user", a->user, &holder) : result;
@@ -217,7 +222,10 @@ static int restore_login(struct account *a)
                             is_in_directory ? "its directory entry" : "the password from the backup"));
         report_omissions(a, json_object_get(answer, "skipped"));
     }
-    return result;
+    struct ph_restore_holder added = {.key = a->live_key};
+    PH_TRY(a->is_missing && !r->is_dry ? ph_restore_locate(r, "user", a->user, &added) : result);
+    a->live_key = added.key;
+    return PH_OK;
 }
 
 /* ---- Scripts ---- */
@@ -233,26 +241,35 @@ static bool has_redirect(const struct account *a, const char *name)
     return false;
 }
 
-/* Sets *REASON if ADDRESS has gone to another account since STORED_US. A name without a history has itself as its key. */
-static int check_holder(struct account *a, struct ph_bytes address, uint64_t stored_us, const char **reason)
+/* Sets *REASON if ADDRESS has gone to another account since the script with REFERENCES was stored. */
+static int check_holder(struct account *a, struct ph_bytes address, struct ph_bytes references,
+                        const char **reason)
 {
-    struct ph_restore *r = a->r;
-    const struct ph_holder meant =
-        ph_identity_at(ph_accounts_states(r->backup->accounts), address, stored_us, &a->arena);
-    const char *text = ph_arena_strdup(&a->arena, address);
-    json_auto_t *answer = NULL;
-    const int result = r->live->ask(r->live->ctx, "user locate", json_pack("{s:s}", "user", text), NULL, NULL,
-                                    &answer, r->err);
-    const struct ph_bytes key = ph_json_bytes(answer, "key");
-    if (!meant.is_vacant && key.len > 0 && !ph_bytes_eq(key, meant.key) && !ph_bytes_eq(key, address)) {
-        *reason =
-            ph_arena_printf(&a->arena, "%s has gone to another account since the script was saved", text);
+    const struct ph_admin *backup = a->r->backup;
+    const struct ph_holder_path path =
+        ph_holder_path(backup->accounts, backup->subaddress_separator, address, &a->arena);
+    struct ph_id meant = ph_script_ids_find(references, address);
+    meant = ph_id_is_set(meant) ? meant : ph_holder_first(backup->accounts, &path);
+    if (path.count == 0) {
+        return PH_OK;
+    }
+    const struct ph_bytes name = path.list[path.count - 1];
+    meant = ph_id_is_set(meant) ? meant : ph_user_id(backup->accounts, name);
+    struct ph_restore_holder holder = {0};
+    const int result = ph_restore_locate(a->r, "user", ph_arena_strdup(&a->arena, name), &holder);
+    const struct ph_bytes due = ph_bytes_str(holder.due);
+    /* An id with the text of its address has had no other holder there. */
+    if (result == PH_OK && !ph_bytes_eq(ph_bytes_str(holder.key), meant.text) &&
+        !ph_bytes_eq(due, meant.text) && !ph_bytes_eq(due, name)) {
+        *reason = ph_arena_printf(&a->arena, "%s has gone to another account since the script was saved",
+                                  ph_arena_strdup(&a->arena, address));
     }
     return ph_error_is_trouble(result) ? result : PH_OK;
 }
 
 /* A restored script counts as newly stored, so the delivery would not notice that its address has another holder or customer. */
-static int check_redirects(struct account *a, const struct ph_script_info *script, const char **reason)
+static int check_redirects(struct account *a, const struct ph_script_info *script, struct ph_bytes references,
+                           const char **reason)
 {
     const json_t *redirects = json_object_get(a->settings, "redirects");
     for (size_t i = 0; *reason == NULL && i < json_array_size(redirects); i++) {
@@ -261,7 +278,7 @@ static int check_redirects(struct account *a, const struct ph_script_info *scrip
         if (ph_bytes_eq(ph_json_bytes(one, "script"), script->name) &&
             ph_access_destination(ph_json_bytes(one, "to"), &a->arena, &address)) {
             PH_TRY(ph_restore_check_link(a->r, a->user, ph_arena_strdup(&a->arena, address), reason));
-            PH_TRY(*reason == NULL ? check_holder(a, address, script->stored_us, reason) : PH_OK);
+            PH_TRY(*reason == NULL ? check_holder(a, address, references, reason) : PH_OK);
         }
     }
     return PH_OK;
@@ -303,7 +320,7 @@ static int restore_scripts(struct account *a)
 {
     struct ph_restore *r = a->r;
     struct ph_mailboxes *mailboxes = r->backup->mailboxes;
-    const struct ph_bytes user = ph_bytes_str(a->backup_user);
+    const struct ph_id user = ph_restore_backup_id(r, a->backup_user);
     const struct ph_access access = {.user = user, .is_administrator = true};
     const struct ph_account_import account = {
         .user = a->user, .is_dry = r->is_dry, .restores = true, .ask = r->live->ask, .ask_ctx = r->live->ctx};
@@ -321,13 +338,19 @@ static int restore_scripts(struct account *a)
     }
     for (size_t i = 0; result == PH_OK && i < list.count; i++) {
         const char *name = ph_arena_strdup(&a->arena, list.items[i].name);
-        struct ph_bytes text;
+        struct ph_bytes text = {0};
+        struct ph_bytes references = {0};
         if (r->is_dry && a->is_missing) {
             report_script(a, name, list.items[i].is_active);
             continue;
         }
         const char *reason = owner.reason;
-        result = check_redirects(a, &list.items[i], &reason);
+        result = ph_scripts_get_with_references(mailboxes, &access, user, list.items[i].name, &a->arena,
+                                                &text, &references, r->err);
+        if (result != PH_OK) {
+            break;
+        }
+        result = check_redirects(a, &list.items[i], references, &reason);
         if (result != PH_OK || (reason != NULL && has_redirect(a, name) && !has_script(present, name))) {
             ph_restore_report_skipped(
                 r, a->user,
@@ -335,8 +358,7 @@ static int restore_scripts(struct account *a)
             continue;
         }
         const bool activates = list.items[i].is_active && owner.reason == NULL;
-        result = ph_scripts_get(mailboxes, &access, user, list.items[i].name, &a->arena, &text, r->err);
-        result = result == PH_OK ? receiver.script(receiver.ctx, name, text, activates, r->err) : result;
+        result = receiver.script(receiver.ctx, name, text, activates, r->err);
         const char *state = ph_json_text(json_array_get(import.scripts, 0), "state");
         if (state != NULL && strcmp(state, "imported") == 0) {
             report_script(a, name,

@@ -32,6 +32,22 @@ static int read_tenure(struct ph_restore *r, struct ph_bytes domain, struct tenu
     return PH_OK;
 }
 
+int ph_restore_find_rename(struct ph_restore *r, const char *domain, const char **out_from,
+                           const char **out_to)
+{
+    PH_TRY(read_tenure(r, ph_bytes_str(domain), &(struct tenure){0}));
+    const char *from = ph_json_text(json_object_get(r->tenures, domain), "renamed_from");
+    const char *to = ph_json_text(json_object_get(r->tenures, domain), "renamed_to");
+    const struct ph_domain_rename *known =
+        from == NULL
+            ? NULL
+            : ph_domain_last_rename(ph_accounts_states(r->backup->accounts), ph_bytes_str(from), &r->arena);
+    const bool is_newer = from != NULL && (known == NULL || !ph_bytes_eq(known->to, ph_bytes_str(to)));
+    *out_from = is_newer ? from : NULL;
+    *out_to = is_newer ? to : NULL;
+    return PH_OK;
+}
+
 /* A domain that stands alone and has no administrator was given to no one, as after an accidental removal. */
 int ph_restore_check_tenure(struct ph_restore *r, const char *address, const char **out_reason)
 {

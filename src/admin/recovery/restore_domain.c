@@ -3,9 +3,7 @@
  * `restore --domain`: the domain, its accounts, and then its settings. Rules precede mappings, so that a restored group is never
  * open to senders whom it excluded.
  */
-#include "account/address.h"
 #include "account/domain_settings.h"
-#include "account/domain_tenure.h"
 #include "admin/account/forward_author.h"
 #include "admin/recovery/restore-private.h"
 #include "base/json.h"
@@ -13,26 +11,20 @@
 #include "mailauth/keys.h"
 #include "store/account/quota_limit.h"
 
-/* Explains what to do if the domain has been renamed since the backup. Only accounts are followed to the new name. */
+/* Explains what to do if the domain has been renamed since the backup. Only what has an id is followed to the new name. */
 static int check_rename(struct ph_restore *r, bool is_in_backup)
 {
-    struct ph_accounts *accounts = r->backup->accounts;
-    json_auto_t *answer = NULL;
-    const int result = r->live->ask(r->live->ctx, "user locate", json_pack("{s:s}", "domain", r->domain),
-                                    NULL, NULL, &answer, r->err);
-    const char *from = ph_json_text_or_empty(answer, "renamed_from");
-    const char *to = ph_json_text_or_empty(answer, "renamed_to");
-    const struct ph_domain_rename *known =
-        ph_domain_last_rename(ph_accounts_states(accounts), ph_bytes_str(from), &r->arena);
-    const bool is_newer = result == PH_OK && from[0] != '\0' &&
-                          (known == NULL || !ph_bytes_eq(known->to, ph_bytes_str(to))) &&
-                          ph_domain_check(accounts, ph_bytes_str(from), NULL) == PH_OK;
+    const char *from = NULL;
+    const char *to = NULL;
+    PH_TRY(ph_restore_find_rename(r, r->domain, &from, &to));
+    const bool is_newer =
+        from != NULL && ph_domain_check(r->backup->accounts, ph_bytes_str(from), NULL) == PH_OK;
     if (is_newer && is_in_backup && strcmp(from, r->domain) == 0) {
         ph_restore_warn(
             r, r->domain,
             ph_arena_printf(
                 &r->arena,
-                "the domain was renamed to %s, which gets its users and their mail, but no aliases, groups or "
+                "the domain was renamed to %s, which gets its users, aliases and groups, but no catch-all or "
                 "domain rules: add those that are missing by hand, or run `posthouse domain rename %s %s`, "
                 "restore again, and repeat the rename",
                 to, to, from));
@@ -41,7 +33,7 @@ static int check_rename(struct ph_restore *r, bool is_in_backup)
                        "generation %s is older than the domain's rename: use --domain %.120s",
                        r->options->generation, from);
     }
-    return result;
+    return PH_OK;
 }
 
 static int restore_name(struct ph_restore *r)
@@ -70,6 +62,7 @@ static int restore_name(struct ph_restore *r)
                               json_pack("{s:s, s:b}", "domain", r->domain, "no-key", true), NULL, NULL,
                               &answer, r->err);
         json_decref(answer);
+        json_object_clear(r->tenures);
     }
     if (result == PH_OK && r->is_domain_missing) {
         ph_restore_report_added(r, r->domain, "domain");
@@ -84,17 +77,18 @@ static int restore_name(struct ph_restore *r)
     return result;
 }
 
-static int add_name(struct ph_bytes user, void *ctx)
+static int add_id(struct ph_id user, void *ctx)
 {
-    return json_array_append_new(ctx, json_stringn_nocheck((const char *)user.ptr, user.len));
+    return json_array_append_new(ctx, json_stringn_nocheck((const char *)user.text.ptr, user.text.len));
 }
 
 static int restore_accounts(struct ph_restore *r)
 {
-    json_auto_t *names = json_array();
-    PH_TRY(ph_user_list(r->backup->accounts, ph_bytes_str(r->domain), add_name, names, r->err));
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
+    json_auto_t *ids = json_array();
+    PH_TRY(ph_user_list(r->backup->accounts, ph_bytes_str(r->domain), add_id, ids, r->err));
+    for (size_t i = 0; i < json_array_size(ids); i++) {
+        const struct ph_id user = ph_id_stored(ph_json_bytes_of(json_array_get(ids, i)));
+        const char *name = ph_arena_strdup(&r->arena, ph_user_name(r->backup->accounts, user));
         if (ph_restore_account(r, name) != PH_OK) {
             ph_restore_report_problem(r, name, r->err->text);
             *r->err = (struct ph_error){0};
@@ -109,8 +103,7 @@ static int restore_quota(struct ph_restore *r)
         [PH_QUOTA_MESSAGES] = "quota of messages", [PH_QUOTA_OCTETS] = "quota of bytes"};
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     const struct ph_quota_limits *own = &limits[PH_QUOTA_DOMAIN];
-    const struct ph_bytes anyone = ph_address_join(PH_BYTES("*"), ph_bytes_str(r->domain), &r->arena);
-    PH_TRY(ph_store_quota_limits_get(r->backup->db, anyone, limits, r->err));
+    PH_TRY(ph_store_quota_limits_get(r->backup->db, PH_NO_ID, ph_bytes_str(r->domain), limits, r->err));
     for (int type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (own->is_set[type]) {
             json_t *arguments = json_pack("{s:s, s:s, s:i, s:I}", "type", "quota", "domain", r->domain, "key",
@@ -170,42 +163,87 @@ static void restore_mapping(struct ph_restore *r, const struct ph_restore_party 
                            &(struct ph_restore_change){source->address, what, arguments, {0}});
 }
 
-/* The user's own copy of forwarded mail comes last, because it is valid only with another target. */
-static int restore_source(struct ph_restore *r, const char *address)
+struct pending {
+    struct ph_restore_party source;
+    const json_t *mapping; /* NULL: done */
+    bool is_own_copy;
+};
+
+struct mappings {
+    PH_ARRAY(struct pending) list;
+    json_t *sources; /* owns the mappings */
+    json_t *empty;   /* the backup's aliases and groups that have no target in the live store yet, as a set */
+};
+
+/* The user's own copy of forwarded mail is valid only with another target. */
+static int note_source(struct ph_restore *r, const char *address, struct mappings *all)
 {
     struct ph_restore_party source = {0};
     json_auto_t *mappings = NULL;
     const json_t *own_copy = NULL;
     bool has_other = false;
-    const int result = ph_restore_compare_mappings(r, address, &source, &mappings);
-    for (size_t i = 0; result == PH_OK && i < json_array_size(mappings); i++) {
+    bool exists = false;
+    PH_TRY(ph_restore_compare_mappings(r, address, &source, &mappings));
+    json_array_append(all->sources, mappings);
+    for (size_t i = 0; i < json_array_size(mappings); i++) {
         const json_t *one = json_array_get(mappings, i);
+        exists = exists || ph_json_flag(one, "present") || strcmp(ph_json_text(one, "type"), "forward") == 0;
         if (strcmp(ph_json_text(one, "target"), address) == 0) {
             own_copy = one;
         } else {
             has_other = has_other || ph_json_text(one, "reason") == NULL;
-            restore_mapping(r, &source, one);
+            ph_array_push(&all->list, (struct pending){source, one});
         }
     }
     if (own_copy != NULL && has_other) {
-        restore_mapping(r, &source, own_copy);
+        ph_array_push(&all->list, (struct pending){source, own_copy, true});
     }
-    return result;
+    if (!exists) {
+        json_object_set_new(all->empty, address, json_true());
+    }
+    return PH_OK;
+}
+
+/* A local target must exist, so a mapping waits for the alias or the group that it leads to. Returns whether any was done. */
+static bool restore_round(struct ph_restore *r, struct mappings *all, bool is_last)
+{
+    bool has_progress = false;
+    for (size_t i = 0; i < all->list.count; i++) {
+        struct pending *one = &all->list.items[i];
+        if (one->mapping != NULL &&
+            (is_last || (!one->is_own_copy &&
+                         json_object_get(all->empty, ph_json_text(one->mapping, "target")) == NULL))) {
+            restore_mapping(r, &one->source, one->mapping);
+            if (ph_json_text(one->mapping, "reason") == NULL) {
+                json_object_del(all->empty, ph_json_text(one->mapping, "address"));
+            }
+            one->mapping = NULL;
+            has_progress = true;
+        }
+    }
+    return has_progress;
 }
 
 static int restore_mappings(struct ph_restore *r)
 {
-    json_auto_t *all = NULL;
+    json_auto_t *listed = NULL;
+    json_auto_t *sources = json_array();
+    json_auto_t *empty = json_object();
+    struct mappings all = {.sources = sources, .empty = empty};
     const char *previous = "";
-    PH_TRY(ph_restore_list(r, r->backup_peer, "alias list", json_object(), &all));
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const char *address = ph_json_text(json_array_get(all, i), "address");
+    int result = ph_restore_list(r, r->backup_peer, "alias list", json_object(), &listed);
+    for (size_t i = 0; result == PH_OK && i < json_array_size(listed); i++) {
+        const char *address = ph_json_text(json_array_get(listed, i), "address");
         if (strcmp(address, previous) != 0 && ph_restore_is_in_domain(r, address)) {
-            PH_TRY(restore_source(r, address));
+            result = note_source(r, address, &all);
         }
         previous = address;
     }
-    return PH_OK;
+    for (bool goes_on = result == PH_OK; goes_on;) {
+        goes_on = restore_round(r, &all, false) || restore_round(r, &all, true);
+    }
+    ph_array_fini(&all.list);
+    return result;
 }
 
 int ph_restore_domain(struct ph_restore *r)

@@ -2,10 +2,9 @@
 /*
  * Finds out who has an address of the backup now, so that a restored mapping, rule or share reaches the same people.
  *
- * An account is followed by its key. An alias or a group counts as the same while it has no other targets; a group may also have
- * gained members. Any other local address is unknown.
+ * Accounts, aliases and groups are followed by their ids. An alias or a group counts as the same while it has no other targets; a group
+ * may also have gained members. Any other local address is unknown.
  */
-#include "account/identity.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/restore-private.h"
 #include "auth/credential/valid_after.h"
@@ -45,6 +44,8 @@ int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
     *out_holder = (struct ph_restore_holder){
         .user = copy_of(r, ph_json_text(answer, "user")),
         .key = ph_arena_strdup(&r->arena, ph_bytes_str(ph_json_text(answer, "key"))),
+        .address = copy_of(r, ph_json_text(answer, "address")),
+        .due = copy_of(r, ph_json_text(answer, "due")),
         .entry = ph_bytes_str(copy_of(r, ph_json_text(answer, "entry"))),
         .is_suspended = json_is_true(json_object_get(answer, "suspended")),
         .lockdown_s = (uint64_t)json_integer_value(json_object_get(answer, "valid_after")),
@@ -55,11 +56,27 @@ int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
 int ph_restore_find_in_backup(struct ph_restore *r, const struct ph_restore_holder *holder,
                               struct ph_bytes *out_name)
 {
-    const struct ph_person person = {ph_bytes_str(holder->key), ph_bytes_str(holder->user), holder->entry};
+    const struct ph_person person = {ph_id_stored(ph_bytes_str(holder->key)), ph_bytes_str(holder->user),
+                                     holder->entry};
     struct ph_person_match match = {0};
     const int result = ph_person_find(r->backup, &person, &r->arena, &match, r->err);
-    *out_name = match.user;
+    *out_name = ph_id_is_set(match.user) ? ph_user_name(r->backup->accounts, match.user) : PH_BYTES("");
     return result;
+}
+
+int ph_restore_follow_domain(struct ph_restore *r, const char **address)
+{
+    for (unsigned i = 0; i < DEPTH_MAX && domain_of(*address)[0] != '\0'; i++) {
+        const char *domain = domain_of(*address);
+        const char *from = NULL;
+        const char *to = NULL;
+        PH_TRY(ph_restore_find_rename(r, domain, &from, &to));
+        if (from == NULL || strcmp(from, domain) != 0) {
+            break;
+        }
+        *address = ph_arena_printf(&r->arena, "%.*s%s", (int)(domain - *address), *address, to);
+    }
+    return PH_OK;
 }
 
 static int check_user(struct ph_restore *r, const char *address, bool *out_is_user)
@@ -81,7 +98,7 @@ static int list_mappings(struct ph_restore *r, const struct ph_admin_peer *store
 /* A leaver or a stolen account must not get its rights back. After a lockdown, the thief may have made what the account IS_OWNER of. */
 static int follow_account(struct ph_restore *r, const char *name, bool is_owner, struct ph_restore_party *out)
 {
-    const struct ph_bytes user = ph_bytes_str(name);
+    const struct ph_id user = ph_restore_backup_id(r, name);
     const json_t *restored = json_object_get(r->accounts, name);
     struct ph_restore_holder holder = {0};
     int result = ph_store_user_check(r->backup->db, user, r->err);
@@ -89,8 +106,7 @@ static int follow_account(struct ph_restore *r, const char *name, bool is_owner,
         result = ph_restore_locate(r, "user", ph_json_text(restored, "user"), &holder);
         holder.user = ph_json_text(restored, "user");
     } else if (result == PH_OK) {
-        const struct ph_bytes key = ph_identity_key(ph_accounts_states(r->backup->accounts), user, &r->arena);
-        result = ph_restore_locate(r, "key", ph_arena_strdup(&r->arena, key), &holder);
+        result = ph_restore_locate(r, "key", ph_arena_strdup(&r->arena, user.text), &holder);
     }
     *out = (struct ph_restore_party){.address = holder.user};
     if (holder.user == NULL) {
@@ -138,18 +154,54 @@ static bool has_other_purpose(const json_t *live, const json_t *mappings)
     return known < json_array_size(live) && !(is_group && known > 0);
 }
 
+/* Returns the subaddress in ADDRESS, or NULL. */
+static const char *tag_of(const struct ph_restore *r, const char *address)
+{
+    const char separator = r->backup->subaddress_separator;
+    const char *tag = separator == '\0' ? NULL : strchr(address, separator);
+    return tag != NULL && tag > address && tag < domain_of(address) ? tag : NULL;
+}
+
+static const char *base_of(struct ph_restore *r, const char *address, const char *tag)
+{
+    return ph_arena_printf(&r->arena, "%.*s@%s", (int)(tag - address), address, domain_of(address));
+}
+
+/* An alias or a group that has ended gets its address again, unless that is a subaddress of a user who is gone. */
+static int find_alias(struct ph_restore *r, const char *source, struct ph_restore_party *out)
+{
+    struct ph_restore_holder holder = {0};
+    struct ph_restore_party owner = {0};
+    const char *tag = tag_of(r, source);
+    PH_TRY(ph_restore_locate(r, "key", ph_arena_strdup(&r->arena, ph_restore_backup_id(r, source).text),
+                             &holder));
+    *out = (struct ph_restore_party){.address = holder.address != NULL ? holder.address : source};
+    if (holder.address != NULL) {
+        return PH_OK;
+    }
+    const int result = tag == NULL ? PH_ENOTFOUND : follow_account(r, base_of(r, source, tag), false, &owner);
+    if (result == PH_OK && owner.address == NULL) {
+        *out = owner;
+        return PH_OK;
+    }
+    return result == PH_OK || result == PH_ENOTFOUND ? ph_restore_follow_domain(r, &out->address) : result;
+}
+
 static int find_source(struct ph_restore *r, const char *source, struct ph_restore_party *out)
 {
     bool is_user = false;
-    int result = ph_restore_follow_account(r, source, out);
+    const int result = ph_restore_follow_account(r, source, out);
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    result = check_user(r, source, &is_user);
-    *out = is_user
-               ? (struct ph_restore_party){.reason = ph_arena_printf(&r->arena, "%s is a user now", source)}
-               : (struct ph_restore_party){.address = source};
-    return result;
+    *out = (struct ph_restore_party){.address = source};
+    PH_TRY(source[0] == '@' ? PH_OK : find_alias(r, source, out));
+    PH_TRY(out->address == NULL ? PH_OK : check_user(r, out->address, &is_user));
+    if (is_user) {
+        *out =
+            (struct ph_restore_party){.reason = ph_arena_printf(&r->arena, "%s is a user now", out->address)};
+    }
+    return PH_OK;
 }
 
 /* NOLINTBEGIN(misc-no-recursion): DEPTH_MAX limits it */
@@ -175,7 +227,7 @@ static int compare(struct ph_restore *r, const char *source, unsigned depth, str
                                            &party.reason);
         }
         if (result == PH_OK && party.reason == NULL && out->address != NULL &&
-            strcmp(out->address, source) != 0) { /* a renamed user */
+            strcmp(out->address, source) != 0) { /* it was renamed */
             result = ph_restore_check_link(r, out->address, party.address != NULL ? party.address : target,
                                            &party.reason);
         }
@@ -214,8 +266,7 @@ static int follow_subaddress(struct ph_restore *r, const char *address, const ch
                              struct ph_restore_party *out)
 {
     const char *domain = domain_of(address);
-    const char *base = ph_arena_printf(&r->arena, "%.*s@%s", (int)(tag - address), address, domain);
-    PH_TRY(follow(r, base, depth + 1, out));
+    PH_TRY(follow(r, base_of(r, address, tag), depth + 1, out));
     if (out->address != NULL) {
         const char *now = domain_of(out->address);
         out->address = ph_arena_printf(&r->arena, "%.*s%.*s%s", (int)(now - 1 - out->address), out->address,
@@ -228,8 +279,7 @@ static int follow_subaddress(struct ph_restore *r, const char *address, const ch
 static int follow_unknown(struct ph_restore *r, const char *address, unsigned depth,
                           struct ph_restore_party *out)
 {
-    const char separator = r->backup->subaddress_separator;
-    const char *tag = separator == '\0' ? NULL : strchr(address, separator);
+    const char *tag = tag_of(r, address);
     json_auto_t *live = NULL;
     bool is_user = false;
     int result = check_user(r, address, &is_user);
@@ -237,9 +287,8 @@ static int follow_unknown(struct ph_restore *r, const char *address, unsigned de
     *out = (struct ph_restore_party){
         .reason = ph_arena_printf(&r->arena, "the backup does not show who had %s", address),
         .is_unused = !is_user && json_array_size(live) == 0};
-    return result == PH_OK && out->is_unused && tag != NULL && tag > address && tag < domain_of(address)
-               ? follow_subaddress(r, address, tag, depth, out)
-               : result;
+    return result == PH_OK && out->is_unused && tag != NULL ? follow_subaddress(r, address, tag, depth, out)
+                                                            : result;
 }
 
 static int find_party(struct ph_restore *r, const char *address, unsigned depth, struct ph_restore_party *out)

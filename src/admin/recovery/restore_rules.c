@@ -17,11 +17,6 @@ static const char *name_of(const struct restoring *s, struct ph_bytes term)
     return ph_arena_strdup(s->job.arena, ph_rule_name_of(&s->job, term));
 }
 
-static bool is_account(struct ph_bytes term)
-{
-    return ph_bytes_starts(term, PH_BYTES("u:"));
-}
-
 static bool is_in_domain(const struct restoring *s)
 {
     const struct ph_bytes owner = ph_rule_owner(s->type->kind, s->rule);
@@ -41,6 +36,28 @@ static const char *describe(const struct restoring *s, const char *const *names)
         }
     }
     return text;
+}
+
+/* Puts into *TERM the id that the live store has for NAME, an address of the backup which is ADDRESS there. An alias or a group that has
+ * ended comes back with the id that is due. */
+static int replace_id(const struct restoring *s, const char *name, const char *address, const char **term,
+                      const char **out_reason)
+{
+    const struct ph_bytes stored = ph_bytes_str(*term);
+    const struct ph_bytes reference = ph_term_id(stored).text;
+    const struct ph_id id = ph_reference_id(reference, s->job.arena);
+    const char *key = ph_json_text(json_object_get(s->r->accounts, name), "key");
+    struct ph_restore_holder holder = {0};
+    if (!ph_bytes_eq(id.text, reference)) { /* a journal with a subaddress */
+        PH_TRY(ph_restore_locate(s->r, "key", ph_arena_strdup(s->job.arena, id.text), &holder));
+        *out_reason =
+            holder.address != NULL ? NULL : ph_arena_printf(s->job.arena, "%s was removed since", name);
+    } else if (ph_id_is_set(id)) {
+        PH_TRY(key == NULL ? ph_restore_locate(s->r, "user", address, &holder) : PH_OK);
+        *term = ph_arena_printf(s->job.arena, "%.*s%s", (int)(stored.len - reference.len), *term,
+                                key != NULL ? key : holder.due);
+    }
+    return PH_OK;
 }
 
 /* Sets *TERM to what means the same people in the live store, or *OUT_REASON if nothing does. */
@@ -65,20 +82,13 @@ static int follow_term(const struct restoring *s, enum ph_rule_part part, const 
     }
     PH_TRY(ph_restore_follow(s->r, name, &party));
     if (party.is_unused && part == PH_RULE_SUBJECT) {
-        return PH_OK;
+        return replace_id(s, name, name, term, out_reason);
     }
     PH_TRY(party.reason == NULL ? ph_restore_check_link(s->r, s->r->domain, party.address, &party.reason)
                                 : PH_OK);
     *out_reason = party.reason;
     *out_name = party.reason == NULL ? party.address : NULL;
-    if (party.reason == NULL && is_account(stored)) {
-        /* A directory entry gets a new key after a removal. */
-        const char *key = ph_json_text(json_object_get(s->r->accounts, name), "key");
-        *term = key == NULL ? *term : ph_arena_printf(s->job.arena, "u:%s", key);
-    } else if (party.reason == NULL && strcmp(party.address, name) != 0) {
-        *term = party.address;
-    }
-    return PH_OK;
+    return party.reason == NULL ? replace_id(s, name, party.address, term, out_reason) : PH_OK;
 }
 
 static void import(const struct restoring *s, const char *what, const char *const *terms, bool if_first)

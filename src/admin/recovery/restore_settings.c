@@ -81,7 +81,7 @@ static int restore_uses_of(const struct ph_mailbox *mailbox, void *ctx)
 
 int ph_restore_special_uses(struct ph_restore *r, const char *backup_user)
 {
-    const struct ph_access access = {.user = ph_bytes_str(backup_user), .is_administrator = true};
+    const struct ph_access access = {.user = ph_restore_backup_id(r, backup_user), .is_administrator = true};
     struct uses uses = {.r = r, .user = live_name(r, backup_user)};
     PH_TRY(ph_uses_read(r->backup->mailboxes, &access, &uses.stored, r->err));
     return ph_mailbox_list(r->backup->mailboxes, &access, access.user, restore_uses_of, &uses, r->err);

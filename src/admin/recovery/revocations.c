@@ -8,7 +8,6 @@
 #include "account/address.h"
 #include "account/customers.h"
 #include "account/domain_settings.h"
-#include "account/identity.h"
 #include "admin/account/domain_move.h"
 #include "admin/account/user_rename.h"
 #include "admin/recovery/recovery-private.h"
@@ -232,7 +231,7 @@ static void apply_changes(struct ph_revocations *r, const struct replaced *store
 static struct ph_domain_rename rename_of(const struct ph_access_item *item)
 {
     struct ph_domain_rename rename = {.from = ph_bytes_str(item->name), .to = item->value};
-    if (item->kind->id == PH_ACCOUNT_RENAMED) {
+    if (item->kind->id == PH_DOMAIN_RENAMED) {
         rename.at_us = strtoull(item->place[0], NULL, 10);
         rename.tenure_start_us = strtoull(item->place[1], NULL, 10);
     }
@@ -279,7 +278,7 @@ static void merge(struct ph_revocations *r)
     while (count > 0) {
         apply_changes(r, &r->stores.items[--count]);
     }
-    find_renames(r, PH_ACCOUNT_RENAMED);
+    find_renames(r, PH_DOMAIN_RENAMED);
     find_renames(r, PH_DOMAIN_MOVING_TO);
     r->is_merged = true;
 }
@@ -308,7 +307,7 @@ static bool has(const struct comparison *c, const struct ph_access_items *items,
 /* A user who is only absent was never added there, or was lost to damage. */
 static bool was_removed(const struct comparison *c, const char *subject)
 {
-    return has(c, c->latest, PH_ACCOUNT_REMOVED, subject) && !has(c, c->latest, PH_RECORD_USER, subject);
+    return has(c, c->latest, PH_ACCOUNT_REMOVING, subject) && !has(c, c->latest, PH_RECORD_USER, subject);
 }
 
 /* Reports whether the absence of ITEM from the latest items takes access away. */
@@ -319,7 +318,7 @@ static bool is_revoked(const struct comparison *c, const struct ph_access_item *
         return was_removed(c, subject);
     }
     if (item->kind->id == PH_ACCOUNT_NAME) {
-        return was_removed(c, subject) && has(c, c->latest, PH_ACCOUNT_HOLDERS, item->name);
+        return was_removed(c, subject) && has(c, c->latest, PH_ACCOUNT_ADDRESS, item->name);
     }
     const struct ph_access_item *owner = ph_access_items_find(c->own, item->owner);
     return (item->effect & PH_GRANTS) != 0 &&
@@ -390,7 +389,7 @@ static json_t *describe(const struct comparison *c, const struct difference *d, 
         text = kind == PH_RECORD_USER || kind == PH_RECORD_DOMAINS ? "removed" : "revoked";
     } else if (kind == PH_RECORD_USER) {
         noun = "password";
-    } else if (kind == PH_ACCOUNT_REMOVED) {
+    } else if (kind == PH_DOMAIN_TENURE) {
         text = "changed hands";
     }
     entry = json_pack("{s:s, s:o, s:o, s:b}", "kind", noun, "name", ph_json_cstring(item->name), "text",
@@ -424,7 +423,7 @@ static void describe_renames(struct ph_revocations *r, json_t *found)
     for (size_t i = 0; i < r->renames.count; i++) {
         const struct ph_access_item *item = r->renames.items[i];
         const char *text = ph_arena_printf(&r->arena, "%srenamed to %s",
-                                           item->kind->id == PH_ACCOUNT_RENAMED ? "" : "partly ",
+                                           item->kind->id == PH_DOMAIN_RENAMED ? "" : "partly ",
                                            ph_arena_strdup(&r->arena, item->value));
         json_object_set_new_nocheck(found, item->id,
                                     json_pack("{s:s, s:o, s:o, s:b}", "kind", "domain", "name",
@@ -450,7 +449,7 @@ static int park(const struct comparison *c, const struct ph_access_job *job, con
     for (unsigned i = 1; i <= PARKING_NAMES_MAX; i++) {
         const char *name =
             ph_arena_printf(c->arena, "%.*s.former%u%s", len < 48 ? len : 48, user, i, at == NULL ? "" : at);
-        if (!has(c, c->own, PH_ACCOUNT_HOLDERS, name) && !has(c, c->latest, PH_ACCOUNT_HOLDERS, name)) {
+        if (!has(c, c->own, PH_ACCOUNT_ADDRESS, name) && !has(c, c->latest, PH_ACCOUNT_ADDRESS, name)) {
             return ph_user_rename(job->admin, ph_bytes_str(user), ph_bytes_str(name), false, job->err);
         }
     }
@@ -474,41 +473,9 @@ static int rename_user(const struct comparison *c, const struct ph_access_job *j
     result = result == PH_OK
                  ? ph_user_rename(job->admin, ph_bytes_str(user), d->latest->value, has_alias, job->err)
                  : result;
-    return result == PH_ECONFLICT && !has_alias && has(c, c->latest, PH_ACCOUNT_HOLDERS, user)
+    return result == PH_ECONFLICT && !has_alias && has(c, c->latest, PH_ACCOUNT_ADDRESS, user)
                ? park(c, job, user)
                : result;
-}
-
-struct renames {
-    struct ph_arena *arena;
-    PH_ARRAY(struct ph_mapping) list;
-};
-
-static void note_rename(struct ph_bytes from, struct ph_bytes to, void *ctx)
-{
-    struct renames *renames = ctx;
-    ph_array_push(&renames->list, (struct ph_mapping){ph_arena_bytes(renames->arena, from),
-                                                      ph_arena_bytes(renames->arena, to)});
-}
-
-/* Completes the renames that an earlier run has begun. Until then, such a person has two users. */
-static int complete_renames(const struct comparison *c, const struct ph_access_job *job)
-{
-    struct ph_account_states *states = ph_accounts_states(job->admin->accounts);
-    struct renames renames = {job->arena};
-    int result = PH_OK;
-    ph_account_state_each(states, PH_ACCOUNT_MOVING_TO, PH_BYTES(""), note_rename, &renames);
-    for (size_t i = 0; result == PH_OK && i < renames.list.count; i++) {
-        const struct ph_mapping *one = &renames.list.items[i];
-        const char *from = ph_arena_strdup(job->arena, one->source);
-        const struct ph_bytes key = ph_identity_latest(states, one->source, job->arena);
-        const char *subject = ph_arena_printf(job->arena, "u:%s", ph_arena_strdup(job->arena, key));
-        const char *alias = ph_access_mapping_id(job->arena, PH_MAPPING_ALIAS, from, subject);
-        result = ph_user_rename(job->admin, one->source, one->target,
-                                ph_access_items_find(c->latest, alias) != NULL, job->err);
-    }
-    ph_array_fini(&renames.list);
-    return result;
 }
 
 /* ---- Domains ---- */
@@ -536,9 +503,15 @@ static int set_customer(const struct comparison *c, const struct ph_domain_move 
     return PH_OK;
 }
 
-static int note_user(struct ph_bytes user, void *ctx)
+struct users {
+    struct ph_arena *arena;
+    PH_ARRAY(struct ph_id) list;
+};
+
+static int note_user(struct ph_id user, void *ctx)
 {
-    note_rename(user, PH_BYTES(""), ctx);
+    struct users *users = ctx;
+    ph_array_push(&users->list, ph_id_copy(users->arena, user));
     return PH_OK;
 }
 
@@ -546,13 +519,13 @@ static int note_user(struct ph_bytes user, void *ctx)
 static int move_users(const struct ph_domain_move *move)
 {
     const struct ph_rule_job *job = &move->job;
-    struct renames users = {job->arena};
+    struct users users = {job->arena};
     int result = ph_user_list(job->admin->accounts, move->from, note_user, &users, job->err);
     for (size_t i = 0; result == PH_OK && i < users.list.count; i++) {
-        const struct ph_bytes user = users.list.items[i].source;
+        const struct ph_bytes from = ph_user_name(job->admin->accounts, users.list.items[i]);
         const struct ph_bytes to =
-            ph_address_join(ph_bytes_first(user, user.len - move->from.len - 1), move->to, job->arena);
-        result = ph_user_rename(job->admin, user, to, true, job->err);
+            ph_address_join(ph_bytes_first(from, from.len - move->from.len - 1), move->to, job->arena);
+        result = ph_user_rename(job->admin, from, to, true, job->err);
         result = ph_error_is_trouble(result) ? result : PH_OK;
     }
     ph_array_fini(&users.list);
@@ -616,8 +589,7 @@ static int run_round(struct ph_revocations *r, const struct ph_access_job *job, 
 {
     struct ph_access_items own = {0};
     struct comparison c = {&own, &r->latest, .arena = job->arena};
-    int result = complete_renames(&c, job);
-    result = result == PH_OK ? ph_access_items_read(job, NULL, &own) : result;
+    int result = ph_access_items_read(job, NULL, &own);
     if (result == PH_OK) {
         compare(&c);
     }
@@ -649,7 +621,7 @@ int ph_revocations_rename_domains(struct ph_revocations *r, const struct ph_admi
     const struct ph_access_job job = {restored, &r->arena, err};
     const struct comparison c = {NULL, &r->latest, .arena = &r->arena};
     size_t left = 0;
-    int result = complete_renames(&c, &job);
+    int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < r->renames.count; i++) {
         result = rename_domain(&c, &job, r->renames.items[i]);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/tasks/task_item.h"
 
+#include "admin/tasks/task_share.h"
 #include "base/json.h"
 
 #include <stdlib.h>
@@ -43,8 +44,9 @@ static json_t *information_of(const struct ph_task_row *row, const char *newer)
     struct ph_bytes text = newer == NULL ? row->information : ph_bytes_str(newer);
     json_t *information = json_object();
     put_text(information, "type", row->operation);
-    json_object_set_new(information, "arguments",
-                        json_loadb((const char *)row->arguments.ptr, row->arguments.len, 0, NULL));
+    json_t *arguments = json_loadb((const char *)row->arguments.ptr, row->arguments.len, 0, NULL);
+    json_object_del(arguments, PH_TASK_ACCOUNT);
+    json_object_set_new(information, "arguments", arguments);
     if (text.len > 0) {
         json_object_update_new(information, json_loadb((const char *)text.ptr, text.len, 0, NULL));
     }

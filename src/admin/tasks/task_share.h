@@ -27,6 +27,8 @@ struct ph_task_turn *ph_task_turns(struct ph_accounts *accounts, const struct ph
 
 /* The argument that holds the domains of a task's submitter, if those are limited. The task runs with that limit. */
 #define PH_TASK_DOMAINS "within"
+/* The argument that holds the text of the id of the account that a task acts on. It is never shown. */
+#define PH_TASK_ACCOUNT "account_id"
 
 /* Returns the first domain of the customer who submitted a task with ARGUMENTS; nothing for the site. */
 struct ph_bytes ph_task_first_domain(struct ph_bytes arguments, struct ph_arena *arena);

@@ -21,6 +21,8 @@ struct ph_account_call {
 int ph_account_text(struct ph_account_call *call, const char *name, struct ph_bytes *out_text) PH_MUST_USE;
 /* Reads the required boolean NAME of the body. */
 int ph_account_flag(struct ph_account_call *call, const char *name, bool *out_flag) PH_MUST_USE;
+/* Returns the present address of the session's user. */
+struct ph_bytes ph_account_user_name(const struct ph_account_call *call);
 /* Returns TEXT as a new JSON string; an empty one if it is not UTF-8. */
 json_t *ph_account_string(struct ph_bytes text);
 

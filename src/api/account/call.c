@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a request's body, and runs operations for the signed-in user. */
+#include "account/ids.h"
 #include "admin/operations/run.h"
 #include "api/account/call-private.h"
 #include "base/json.h"
@@ -19,6 +20,11 @@ int ph_account_flag(struct ph_account_call *call, const char *name, bool *out_fl
                                   : ph_fail(call->err, PH_EINVALID, "%s: expected true or false", name);
 }
 
+struct ph_bytes ph_account_user_name(const struct ph_account_call *call)
+{
+    return ph_user_name(call->admin->accounts, call->session.user);
+}
+
 json_t *ph_account_string(struct ph_bytes text)
 {
     return ph_json_string(text);
@@ -36,6 +42,7 @@ static int collect_item(void *ctx, json_t *item, struct ph_error *err)
 int ph_account_run(struct ph_account_call *call, const struct ph_account_operation *operation)
 {
     const struct ph_bytes secret = operation->secret;
+    const struct ph_bytes name = ph_account_user_name(call);
     json_t *arguments = operation->arguments != NULL ? operation->arguments : json_object();
     json_t *done = NULL;
     struct ph_spool content;
@@ -46,11 +53,11 @@ int ph_account_run(struct ph_account_call *call, const struct ph_account_operati
         .arguments = arguments,
         .content = secret.len > 0 ? &content : NULL,
         .by = &by,
-        .actor = ph_arena_printf(&call->arena, "user:%.*s", (int)call->session.user.len,
-                                 (const char *)call->session.user.ptr),
+        .actor = ph_arena_printf(&call->arena, "user:%.*s", (int)name.len, (const char *)name.ptr),
+        .account = {name, call->session.user},
     };
     json_object_set_new(arguments, operation->user_key != NULL ? operation->user_key : "user",
-                        ph_account_string(call->session.user));
+                        ph_account_string(name));
     ph_spool_init(&content, call->service->spool_directory, secret.len + 1, secret.len + 1);
     int result = secret.len > 0 ? ph_spool_write(&content, secret, call->err) : PH_OK;
     result = result == PH_OK ? ph_admin_run(call->admin, &request, &sink, &done, call->err) : result;

@@ -89,7 +89,7 @@ static int check_new_target(struct ph_account_call *call, const char *target)
     const bool is_refused =
         result == PH_ENOTFOUND
             ? !allows_outside(call, target)
-            : ph_address_is_of_other_customer(accounts, call->session.user, ph_bytes_str(target)) &&
+            : ph_address_is_of_other_customer(accounts, ph_account_user_name(call), ph_bytes_str(target)) &&
                   !may_forward(call, target);
     if (is_refused) {
         return ph_fail(call->err, PH_EDENIED,

@@ -32,8 +32,8 @@ int ph_account_texts(struct ph_account_call *call)
 void ph_account_add_language(struct ph_account_call *call)
 {
     struct ph_deliveries *deliveries = call->admin->deliveries;
-    const struct ph_bytes user = call->session.user;
-    const char *tag = ph_wording_for(deliveries, user, PH_BYTES("")).tag;
+    const struct ph_id user = call->session.user;
+    const char *tag = ph_wording_for(deliveries, ph_account_user_name(call), PH_BYTES("")).tag;
     json_object_set_new(call->answer, "own_language",
                         ph_account_string(ph_language_of_user(deliveries, user, &call->arena)));
     json_object_set_new(call->answer, "language", json_string(tag != NULL ? tag : "en"));

@@ -203,7 +203,7 @@ static bool authorize(struct ph_account_call *call, const struct route *route,
         refuse(response, PH_HTTP_UNAUTHORIZED, "your session has ended; sign in again");
     } else if (result != PH_OK) {
         report_failure(call, PH_EUNAVAILABLE, response);
-    } else if (call->session.user.len > 0) {
+    } else if (ph_id_is_set(call->session.user)) {
         /* A user whose connections are used up can still change the password. This one then counts for the address. */
         (void)ph_http_admit_user(call->request, call->session.user);
     }
@@ -282,7 +282,7 @@ static int run_in_turn(const struct route *route, struct ph_account_call *call)
     if (!needs_session(route) || strcmp(route->method, "GET") == 0) {
         return route->run(call);
     }
-    const struct ph_owners owners = {{ph_hash_bytes(call->session.user) | 1U}, 1};
+    const struct ph_owners owners = {{ph_hash_bytes(call->session.user.text) | 1U}, 1};
     ph_turnstile_enter(&changes, &owners);
     const int result = route->run(call);
     ph_turnstile_leave(&changes, &owners);

@@ -74,16 +74,16 @@ int ph_account_authenticate(struct ph_account_call *call)
 
 int ph_account_get(struct ph_account_call *call)
 {
-    const struct ph_bytes user = call->session.user;
+    const struct ph_id user = call->session.user;
     struct ph_bytes name = {0};
     bool is_in_directory = false;
     PH_TRY(ph_user_is_in_directory(call->admin->accounts, user, &is_in_directory, call->err));
     PH_TRY(ph_user_display_name(call->admin->accounts, user, &call->arena, &name, call->err));
-    json_object_update_new(call->answer,
-                           json_pack("{s:o, s:o, s:b, s:i, s:i}", "user", ph_account_string(user), "name",
-                                     ph_account_string(name), "can_change_password", !is_in_directory,
-                                     "password_min_length", (int)call->service->password_min_length,
-                                     "vault_days", (int)call->admin->vault_days));
+    json_object_update_new(
+        call->answer,
+        json_pack("{s:o, s:o, s:b, s:i, s:i}", "user", ph_account_string(ph_account_user_name(call)), "name",
+                  ph_account_string(name), "can_change_password", !is_in_directory, "password_min_length",
+                  (int)call->service->password_min_length, "vault_days", (int)call->admin->vault_days));
     ph_account_add_language(call);
     json_object_set_new(
         call->answer, "needs_app_password",
@@ -148,7 +148,7 @@ int ph_account_invitation(struct ph_account_call *call)
 {
     PH_TRY(find_invitation(call));
     json_object_update_new(call->answer,
-                           json_pack("{s:o, s:i}", "user", ph_account_string(call->session.user),
+                           json_pack("{s:o, s:i}", "user", ph_account_string(ph_account_user_name(call)),
                                      "password_min_length", (int)call->service->password_min_length));
     return PH_OK;
 }
@@ -157,11 +157,11 @@ int ph_account_invitation(struct ph_account_call *call)
 static int use_invitation(struct ph_account_call *call, struct ph_bytes password)
 {
     static struct ph_turnstile uses = PH_TURNSTILE(UINT_MAX);
-    const struct ph_bytes user = call->session.user;
+    const struct ph_bytes name = ph_account_user_name(call);
     struct ph_name_claim *claim = NULL;
-    const struct ph_owners owners = {{ph_hash_bytes(user) | 1U}, 1};
+    const struct ph_owners owners = {{ph_hash_bytes(call->session.user.text) | 1U}, 1};
     ph_turnstile_enter(&uses, &owners);
-    int result = ph_name_claim_take(call->admin, &user, 1, PH_CLAIM_OR_LOCALLY, &claim, call->err);
+    int result = ph_name_claim_take(call->admin, &name, 1, PH_CLAIM_OR_LOCALLY, &claim, call->err);
     result = result == PH_OK ? find_invitation(call) : result;
     result =
         result == PH_OK

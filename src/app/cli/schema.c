@@ -217,7 +217,7 @@ static const struct {
     {"ACCOUNT_REDO_", "repeating removals of access: every server, after a link failure"},
     {"ACCOUNT_STATES", "account states and rules: start"},
     {"ACCOUNT_INDEX_", "users, mappings and tokens by domain and by user: administration, total quotas"},
-    {"ACCOUNT_MOVE_", "user rename"},
+    {"ACCOUNT_MOVE_", "schema upgrade"},
     {"ANNOTATION_", "METADATA and special-use attributes: IMAP, mailbox deletion"},
     {"ACL_", "access control lists: IMAP, administration, mailbox deletion"},
     {"EMAIL_INDEX_", "messages by date and by thread: delivery, deletion, JMAP"},

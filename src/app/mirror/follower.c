@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "account/account_state.h"
-#include "account/user_move.h"
 #include "admin/health/erasure_state.h"
 #include "admin/health/mirrors.h"
 #include "admin/operations/run.h"
@@ -19,7 +18,7 @@
 #include "base/periodic.h"
 #include "blob/segment/store.h"
 #include "mailauth/signer.h"
-#include "mailbox/user/move.h"
+#include "mailbox/owner.h"
 
 enum {
     RETRY_MS_MIN = 100,

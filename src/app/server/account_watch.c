@@ -9,14 +9,11 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "account/address.h"
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "account/listing.h"
 #include "account/lost_writes.h"
-#include "account/name_guard.h"
 #include "account/subject.h"
-#include "account/user_move.h"
 #include "admin/account/interrupted.h"
 #include "admin/operations/permission.h"
 #include "app/server/support_watch.h"
@@ -29,13 +26,13 @@
 #include "base/problems.h"
 #include "db/cluster.h"
 #include "mailauth/signer.h"
-#include "mailbox/user/move.h"
+#include "mailbox/owner.h"
 #include "outbound/destination_rules.h"
 
 enum { FIRST_RECHECK_TICKS = 2, LAST_RECHECK_TICKS = 30, COMPLETE_AFTER_MS = 5000 };
 
 struct recheck {
-    char *user; /* or "@domain" */
+    char *name; /* the text of an id, or "@domain" */
     unsigned ticks;
 };
 
@@ -59,50 +56,65 @@ struct ph_account_watch {
 static void end_sessions(const struct ph_account_watch *watch, struct ph_bytes text)
 {
     const struct ph_admin *admin = watch->admin;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes selection;
     ph_access_parse_ending(text, &user, &selection);
-    char *name = ph_bytes_dup(user);
     char *credential = ph_bytes_dup(selection);
     ph_auth_forget(admin->auth, user);
     if (strcmp(credential, PH_SESSIONS_ALL) == 0) {
         ph_accounts_clear_cache(admin->accounts); /* it has the OIDC subjects */
-        (void)ph_pool_close_connections(admin->pool, 0, name);
+        (void)ph_pool_close_connections(admin->pool, 0, user);
     } else {
-        (void)ph_pool_close_sessions(admin->pool, 0, name, selection.len == 0 ? NULL : credential);
+        (void)ph_pool_close_sessions(admin->pool, 0, user, selection.len == 0 ? NULL : credential);
     }
-    ph_support_watch_end(watch->support, user);
+    ph_support_watch_end(watch->support, user, "a credential of the administrator has ended");
     free(credential);
-    free(name);
 }
 
-struct domain_users {
-    struct ph_bytes domain;
-    json_t *names; /* an object, as a set */
-};
-
-static void note_user(const char *user, void *ctx)
+static void note_user(struct ph_id user, void *ctx)
 {
-    const struct domain_users *users = ctx;
-    if (ph_bytes_eq(ph_domain_of(ph_bytes_str(user)), users->domain)) {
-        json_object_set_new_nocheck(users->names, user, json_null());
-    }
+    json_object_setn_new_nocheck(ctx, (const char *)user.text.ptr, user.text.len, json_null());
 }
 
-/* NAME is a user or "@domain". */
-static void close_connections(const struct ph_admin *admin, const char *name)
+/* NAME is the text of an id, or "@domain". */
+static void close_connections(const struct ph_admin *admin, struct ph_bytes name)
 {
-    if (name[0] != '@') {
-        (void)ph_pool_close_connections(admin->pool, 0, name);
+    if (!ph_bytes_starts(name, PH_BYTES("@"))) {
+        (void)ph_pool_close_connections(admin->pool, 0, ph_id_stored(name));
         return;
     }
-    struct domain_users users = {ph_bytes_str(name + 1), json_object()};
-    ph_pool_users(admin->pool, note_user, &users);
-    for (void *at = json_object_iter(users.names); at != NULL; at = json_object_iter_next(users.names, at)) {
-        ph_auth_forget(admin->auth, ph_bytes_str(json_object_iter_key(at)));
-        (void)ph_pool_close_connections(admin->pool, 0, json_object_iter_key(at));
+    json_auto_t *users = json_object(); /* as a set */
+    ph_pool_users(admin->pool, note_user, users);
+    for (void *at = json_object_iter(users); at != NULL; at = json_object_iter_next(users, at)) {
+        const struct ph_id user = ph_id_stored(ph_bytes_str(json_object_iter_key(at)));
+        if (ph_bytes_eq(ph_domain_of(ph_user_name(admin->accounts, user)), ph_bytes_from(name, 1))) {
+            ph_auth_forget(admin->auth, user);
+            (void)ph_pool_close_connections(admin->pool, 0, user);
+        }
     }
-    json_decref(users.names);
+}
+
+/* NAME is as above. */
+static void end_access(struct ph_account_watch *watch, struct ph_bytes name)
+{
+    ph_auth_forget(watch->admin->auth, ph_id_stored(name));
+    close_connections(watch->admin, name);
+    pthread_mutex_lock(&watch->lock);
+    ph_array_push(&watch->rechecks, (struct recheck){ph_bytes_dup(name), 0});
+    ph_periodic_wake_at(watch->job, ph_after_ms(PH_ACCOUNT_POLL_MS));
+    pthread_mutex_unlock(&watch->lock);
+}
+
+/* In a keyspace shared with James, an id that has ended is also the next one. */
+static void note_address(struct ph_account_watch *watch, struct ph_bytes address)
+{
+    const struct ph_address_row row = ph_address_row(watch->states, address);
+    ph_accounts_clear_cache(watch->admin->accounts);
+    if (ph_id_is_set(row.previous) &&
+        (ph_id_eq(row.previous, row.id) || !ph_id_is_current(watch->states, row.previous))) {
+        ph_mailboxes_forget_user(watch->admin->mailboxes, row.previous);
+        end_access(watch, row.previous.text);
+    }
 }
 
 /* The next customer of DOMAIN must neither see nor inherit them. */
@@ -129,11 +141,12 @@ static void drop_cached(const struct ph_admin *admin, enum ph_account_state stat
             ph_signer_clear_cache(admin->signer);
         }
     } else if (state == PH_ACCOUNT_SUBJECT_CHANGED) {
-        ph_subject_uncache(admin->accounts, name);
+        ph_subject_uncache(admin->accounts, ph_id_stored(name));
     } else if (state == PH_ACCOUNT_USER_CHANGED) {
-        ph_user_added(admin->accounts, name);
+        ph_user_added(admin->accounts, ph_id_stored(name));
         ph_mapping_uncache(admin->accounts, name);
-        ph_auth_uncache(admin->auth, name); /* a new user can log in here before this change arrives */
+        ph_auth_uncache(admin->auth,
+                        ph_id_stored(name)); /* a new user can log in here before this change arrives */
     } else if (state == PH_ACCOUNT_MAPPINGS_CHANGED) {
         ph_mapping_uncache(admin->accounts, name);
     } else {
@@ -141,51 +154,55 @@ static void drop_cached(const struct ph_admin *admin, enum ph_account_state stat
     }
 }
 
-static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user, bool is_set)
+static void observe(void *ctx, enum ph_account_state state, struct ph_bytes name, bool is_set)
 {
     struct ph_account_watch *watch = ctx;
     const struct ph_admin *admin = watch->admin;
     const struct ph_record_kind *kind = ph_record_kind((int)state);
     const unsigned effects = kind == NULL ? PH_CLEARS_CACHES : kind->effects;
     if (state == PH_ACCOUNT_END_SESSIONS) {
-        end_sessions(watch, user);
+        end_sessions(watch, name);
         return;
     }
     if (state == PH_RULE_DESTINATION && admin->runner != NULL) {
-        ph_runner_note_rule(admin->runner, ph_bytes_first(user, ph_bytes_find(user, '\t')));
+        ph_runner_note_rule(admin->runner, ph_bytes_first(name, ph_bytes_find(name, '\t')));
         ph_problems_want_check(admin->log);
     }
     ph_support_watch_check(watch->support);
     if ((effects & PH_IS_ANNOUNCED) != 0) {
-        drop_cached(admin, state, user);
+        drop_cached(admin, state, name);
         return;
     }
-    if (state == PH_ACCOUNT_REMOVED && ph_bytes_starts(user, PH_BYTES("@"))) {
+    if (state == PH_ACCOUNT_ADDRESS) {
+        note_address(watch, name);
+        return;
+    }
+    if (state == PH_DOMAIN_TENURE) {
         ph_accounts_clear_cache(admin->accounts);
-        end_lockouts(admin, ph_bytes_from(user, 1));
+        end_lockouts(admin, ph_bytes_from(name, 1));
         return;
     }
     if ((effects & PH_CLEARS_CACHES) != 0) {
         ph_accounts_clear_cache(admin->accounts);
-        ph_mailboxes_forget_user(admin->mailboxes, user);
+        ph_mailboxes_forget_user(admin->mailboxes, ph_id_stored(name));
     }
     if ((effects & PH_SUSPENDS) != 0 && !is_set) {
         /* Refused logins cache a correct password too, and another node may have changed it or removed the user since. */
-        ph_auth_uncache(admin->auth, user);
+        ph_auth_uncache(admin->auth, ph_id_stored(name));
     }
-    const bool ends_access =
-        (effects & PH_ENDS_SESSIONS) != 0 ||
-        ((effects & PH_ENDS_SESSIONS_IF_VACANT) != 0 && ph_identity_is_vacant(watch->states, user));
-    if (!is_set || !ends_access) {
-        return;
+    if (state == PH_ACCOUNT_NAME) {
+        ph_support_watch_end(watch->support, ph_id_stored(name), "the administrator has been renamed");
     }
-    char *name = ph_bytes_dup(user);
-    ph_auth_forget(admin->auth, user);
-    close_connections(admin, name);
-    pthread_mutex_lock(&watch->lock);
-    ph_array_push(&watch->rechecks, (struct recheck){name, 0});
-    ph_periodic_wake_at(watch->job, ph_after_ms(PH_ACCOUNT_POLL_MS));
-    pthread_mutex_unlock(&watch->lock);
+    if (is_set && (effects & PH_ENDS_SESSIONS) != 0) {
+        end_access(watch, name);
+    }
+}
+
+static bool is_blocked(struct ph_accounts *accounts, struct ph_bytes name)
+{
+    return ph_bytes_starts(name, PH_BYTES("@"))
+               ? ph_domain_is_suspended(accounts, ph_domain_of(name))
+               : ph_user_check_active(accounts, ph_id_stored(name), NULL) != PH_OK;
 }
 
 /* The caller holds the lock. */
@@ -196,14 +213,13 @@ static void recheck(struct ph_account_watch *watch)
         struct recheck item = watch->rechecks.items[i];
         item.ticks++;
         if ((item.ticks == FIRST_RECHECK_TICKS || item.ticks == LAST_RECHECK_TICKS) &&
-            (ph_user_check_active(watch->admin->accounts, ph_bytes_str(item.user), NULL) != PH_OK ||
-             ph_identity_is_vacant(watch->states, ph_bytes_str(item.user)))) {
-            close_connections(watch->admin, item.user);
+            is_blocked(watch->admin->accounts, ph_bytes_str(item.name))) {
+            close_connections(watch->admin, ph_bytes_str(item.name));
         }
         if (item.ticks < LAST_RECHECK_TICKS) {
             watch->rechecks.items[kept++] = item;
         } else {
-            free(item.user);
+            free(item.name);
         }
     }
     watch->rechecks.count = kept;
@@ -284,12 +300,6 @@ static int tick(void *ctx, struct ph_error *err)
 
 /* ---- Sessions ---- */
 
-/* The guard of the calling worker's turn. The name is a copy, because the turn may end the login. */
-static _Thread_local struct {
-    struct ph_name_guard guard;
-    char user[PH_ADDRESS_MAX + 1];
-} session;
-
 static void prepare_turn(void *ctx)
 {
     const struct ph_account_watch *watch = ctx;
@@ -302,19 +312,17 @@ static uint64_t take_mark(void *ctx)
     return ph_account_states_mark(watch->states);
 }
 
-static bool begin_turn(void *ctx, const char *user, uint64_t mark)
+/* In a keyspace shared with James, only the time of a removal tells a session from one of the next user. */
+static bool begin_turn(void *ctx, struct ph_id user, uint64_t mark)
 {
     const struct ph_account_watch *watch = ctx;
-    const size_t len = strnlen(user, sizeof session.user);
-    memcpy(session.user, user, len);
-    return ph_name_guard_begin_session(&session.guard, watch->admin->accounts, ph_bytes_of(session.user, len),
-                                       mark, NULL) == PH_OK;
-}
-
-static void end_turn(void *ctx)
-{
-    (void)ctx;
-    ph_name_guard_drop(&session.guard);
+    if (ph_account_states_mark(watch->states) == mark) {
+        return true;
+    }
+    const struct ph_bytes address = ph_id_address(watch->states, user);
+    return ph_id_is_current(watch->states, user) &&
+           !(ph_account_state_is_newer(watch->states, PH_ACCOUNT_ADDRESS, address, mark) &&
+             ph_id_eq(ph_address_row(watch->states, address).previous, user));
 }
 
 static void release(struct ph_account_watch *watch)
@@ -328,7 +336,7 @@ static void release(struct ph_account_watch *watch)
     ph_periodic_free(&watch->job);
     ph_support_watch_free(&watch->support);
     for (size_t i = 0; i < watch->rechecks.count; i++) {
-        free(watch->rechecks.items[i].user);
+        free(watch->rechecks.items[i].name);
     }
     ph_array_fini(&watch->rechecks);
     pthread_mutex_destroy(&watch->lock);
@@ -361,7 +369,7 @@ int ph_account_watch_new(const struct ph_admin *admin, struct ph_account_watch *
                                                                      .run = beat,
                                                                      .ctx = watch->states});
     ph_account_states_observe(watch->states, observe, watch);
-    watch->users = (struct ph_user_watch){prepare_turn, take_mark, begin_turn, end_turn, watch};
+    watch->users = (struct ph_user_watch){prepare_turn, take_mark, begin_turn, watch};
     ph_pool_watch_users(admin->pool, watch->polls ? &watch->users : NULL);
     int result = ph_periodic_start(watch->job, err);
     result = result == PH_OK && watch->polls ? ph_periodic_start(watch->confirmer, err) : result;

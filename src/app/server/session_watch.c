@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "account/directory/directory.h"
+#include "account/ids.h"
 #include "account/last_login.h"
 #include "admin/account/lifetimes.h"
 #include "auth/delegated.h"
@@ -24,9 +25,9 @@ struct ph_session_watch {
     struct ph_periodic *job;
 };
 
-static void add_user(const char *user, void *ctx)
+static void add_user(struct ph_id user, void *ctx)
 {
-    json_object_set_new_nocheck(ctx, user, json_true());
+    json_object_setn_new_nocheck(ctx, (const char *)user.text.ptr, user.text.len, json_true());
 }
 
 /* Most answers come from the cache. A directory that does not answer ends no session. */
@@ -38,17 +39,17 @@ static int check_sessions(struct ph_session_watch *watch, struct ph_error *troub
     ph_pool_users(admin->pool, add_user, users);
     for (void *at = json_object_iter(users); at != NULL && !ph_periodic_is_stopping(watch->job);
          at = json_object_iter_next(users, at)) {
-        const char *user = json_object_iter_key(at);
+        const struct ph_id user = ph_id_stored(ph_bytes_str(json_object_iter_key(at)));
         struct ph_error err = {0};
-        const int checked = ph_auth_check_directory(admin->auth, ph_bytes_str(user), &err);
+        const int checked = ph_auth_check_directory(admin->auth, user, &err);
         if (checked != PH_EDENIED) {
             result = ph_error_is_trouble(checked) ? ph_fail(trouble, checked, "%s", err.text) : result;
             continue;
         }
-        ph_auth_forget(admin->auth, ph_bytes_str(user));
+        ph_auth_forget(admin->auth, user);
         struct ph_log_line line;
         ph_log_begin(&line, admin->log, PH_LOG_INFO, "access-ended");
-        ph_log_str(&line, "user", user);
+        ph_log_bytes(&line, "user", ph_user_name(admin->accounts, user));
         ph_log_u64(&line, "connections", ph_pool_close_connections(admin->pool, 0, user));
         ph_log_str(&line, "reason", err.text);
         ph_log_end(&line);
@@ -81,7 +82,7 @@ static int purge_daily(struct ph_session_watch *watch, struct ph_error *err)
     if (!admin->is_mirror && !admin->is_handing_over && now_ms >= watch->purge_due_ms) {
         bool is_ours = false;
         PH_TRY(ph_duty_claim(admin->mailboxes, "purge", PURGE_CLAIM_SECONDS, &is_ours, err));
-        PH_TRY(is_ours ? ph_lifetimes_apply(admin, PH_BYTES(""), err) : PH_OK);
+        PH_TRY(is_ours ? ph_lifetimes_apply(admin, PH_NO_ID, err) : PH_OK);
         watch->purge_due_ms = now_ms + PURGE_INTERVAL_MS;
     }
     return PH_OK;

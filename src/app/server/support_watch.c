@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "account/ids.h"
 #include "admin/audit/audit.h"
 #include "app/config/config.h"
 #include "auth/credential/second_factor.h"
@@ -22,9 +23,10 @@
 enum { TICK_MS = 1000, CLOSING_TICKS = 30, DIRECTORY_TICKS = 10 };
 
 struct pair {
-    char *user;
+    char *user; /* these two are the texts of ids */
     char *administrator;
-    unsigned closing_ticks; /* that are left; 0: the grant applies */
+    char *administrator_name; /* at the login, as in the sessions' credential */
+    unsigned closing_ticks;   /* that are left; 0: the grant applies */
 };
 
 struct ph_support_watch {
@@ -36,8 +38,13 @@ struct ph_support_watch {
     PH_ARRAY(struct pair) pairs;
 };
 
+static struct ph_id id_of(const char *text)
+{
+    return ph_id_stored(ph_bytes_str(text));
+}
+
 /* An administrator who has a second factor can only have logged in with an app password. */
-static int check_second_factor(const struct ph_support_watch *watch, struct ph_bytes administrator,
+static int check_second_factor(const struct ph_support_watch *watch, struct ph_id administrator,
                                struct ph_error *err)
 {
     return watch->requires_second_factor &&
@@ -52,14 +59,15 @@ static int check_second_factor(const struct ph_support_watch *watch, struct ph_b
 static void close_sessions(const struct ph_admin *admin, const struct pair *pair, const char *reason)
 {
     struct ph_buf credential = PH_BUF(SIZE_MAX);
-    ph_buf_printf(&credential, PH_CREDENTIAL_SUPPORT "%s", pair->administrator);
-    const unsigned count = ph_pool_close_sessions(admin->pool, 0, pair->user, ph_buf_cstr(&credential));
+    ph_buf_printf(&credential, PH_CREDENTIAL_SUPPORT "%s", pair->administrator_name);
+    const unsigned count =
+        ph_pool_close_sessions(admin->pool, 0, id_of(pair->user), ph_buf_cstr(&credential));
     ph_buf_fini(&credential);
     if (count > 0 && reason != NULL) {
         struct ph_log_line line;
         ph_log_begin(&line, admin->log, PH_LOG_INFO, "support-ended");
-        ph_log_str(&line, "user", pair->user);
-        ph_log_str(&line, "administrator", pair->administrator);
+        ph_log_bytes(&line, "user", ph_user_name(admin->accounts, id_of(pair->user)));
+        ph_log_str(&line, "administrator", pair->administrator_name);
         ph_log_u64(&line, "connections", count);
         ph_log_str(&line, "reason", reason);
         ph_log_end(&line);
@@ -77,10 +85,10 @@ static void check_pairs(struct ph_support_watch *watch)
     for (size_t i = 0; i < watch->pairs.count; i++) {
         struct pair *pair = &watch->pairs.items[i];
         struct ph_error err = {0};
-        const struct ph_bytes administrator = ph_bytes_str(pair->administrator);
-        if (pair->closing_ticks == 0 && (ph_support_check(watch->admin->accounts, ph_bytes_str(pair->user),
-                                                          administrator, &err) != PH_OK ||
-                                         check_second_factor(watch, administrator, &err) != PH_OK)) {
+        const struct ph_id administrator = id_of(pair->administrator);
+        if (pair->closing_ticks == 0 &&
+            (ph_support_check(watch->admin->accounts, id_of(pair->user), administrator, &err) != PH_OK ||
+             check_second_factor(watch, administrator, &err) != PH_OK)) {
             end_pair(watch->admin, pair, err.text);
         }
     }
@@ -90,6 +98,7 @@ static void free_pair(struct pair *pair)
 {
     free(pair->user);
     free(pair->administrator);
+    free(pair->administrator_name);
 }
 
 static void close_ended_pairs(struct ph_support_watch *watch)
@@ -111,16 +120,19 @@ static void close_ended_pairs(struct ph_support_watch *watch)
 
 static void add_pair(struct ph_support_watch *watch, const struct ph_support_login *login)
 {
+    const struct ph_bytes name = ph_user_name(watch->admin->accounts, login->administrator);
     for (size_t i = 0; i < watch->pairs.count; i++) {
         struct pair *pair = &watch->pairs.items[i];
-        if (ph_bytes_eq(ph_bytes_str(pair->user), login->user) &&
-            ph_bytes_eq(ph_bytes_str(pair->administrator), login->administrator)) {
+        if (ph_id_eq(id_of(pair->user), login->user) &&
+            ph_id_eq(id_of(pair->administrator), login->administrator) &&
+            ph_bytes_eq(ph_bytes_str(pair->administrator_name), name)) {
             pair->closing_ticks = 0;
             return;
         }
     }
     ph_array_push(&watch->pairs,
-                  (struct pair){ph_bytes_dup(login->user), ph_bytes_dup(login->administrator), 0});
+                  (struct pair){ph_bytes_dup(login->user.text), ph_bytes_dup(login->administrator.text),
+                                ph_bytes_dup(name), 0});
     ph_periodic_wake(watch->job);
 }
 
@@ -133,12 +145,12 @@ void ph_support_watch_check(struct ph_support_watch *watch)
     pthread_mutex_unlock(&watch->lock);
 }
 
-void ph_support_watch_end(struct ph_support_watch *watch, struct ph_bytes administrator)
+void ph_support_watch_end(struct ph_support_watch *watch, struct ph_id administrator, const char *reason)
 {
     pthread_mutex_lock(&watch->lock);
     for (size_t i = 0; i < watch->pairs.count; i++) {
-        if (ph_bytes_eq(ph_bytes_str(watch->pairs.items[i].administrator), administrator)) {
-            end_pair(watch->admin, &watch->pairs.items[i], "a credential of the administrator has ended");
+        if (ph_id_eq(id_of(watch->pairs.items[i].administrator), administrator)) {
+            end_pair(watch->admin, &watch->pairs.items[i], reason);
         }
     }
     pthread_mutex_unlock(&watch->lock);
@@ -149,7 +161,7 @@ static int check_directory(struct ph_support_watch *watch, struct ph_error *trou
 {
     int outcome = PH_OK;
     for (size_t i = 0; i < watch->pairs.count && !ph_periodic_is_stopping(watch->job); i++) {
-        const struct ph_bytes administrator = ph_bytes_str(watch->pairs.items[i].administrator);
+        const struct ph_id administrator = id_of(watch->pairs.items[i].administrator);
         struct ph_error err = {0};
         pthread_mutex_unlock(&watch->lock);
         const int result = ph_auth_check_directory(watch->admin->auth, administrator, &err);
@@ -182,14 +194,16 @@ static int tick(void *ctx, struct ph_error *err)
 static void audit(const struct ph_admin *admin, const struct ph_support_login *login)
 {
     PH_LOCAL_BUF(actor, SIZE_MAX);
-    json_auto_t *arguments = json_pack("{s:s%}", "user", (const char *)login->user.ptr, login->user.len);
+    const struct ph_bytes address = ph_user_name(admin->accounts, login->user);
+    json_auto_t *arguments = json_pack("{s:s%}", "user", (const char *)address.ptr, address.len);
     ph_buf_str(&actor, "admin:");
-    ph_buf_bytes(&actor, login->administrator);
+    ph_buf_bytes(&actor, ph_user_name(admin->accounts, login->administrator));
     const struct ph_admin_request request = {
         .operation = "support login",
         .arguments = arguments,
         .by = &(struct ph_by){.protocol = login->protocol, .peer = login->peer},
-        .actor = ph_buf_cstr(&actor)};
+        .actor = ph_buf_cstr(&actor),
+        .account = {address, login->user}};
     ph_audit_record(admin, &request, PH_AUDIT_READ, PH_OK);
 }
 

@@ -16,7 +16,7 @@ void ph_support_watch_free(struct ph_support_watch **watch);
 
 /* Checks the sessions now, after an account state has changed. Never blocks on the store. */
 void ph_support_watch_check(struct ph_support_watch *watch);
-/* Closes the sessions that ADMINISTRATOR has as other users, because a credential of theirs has ended. */
-void ph_support_watch_end(struct ph_support_watch *watch, struct ph_bytes administrator);
+/* Closes the sessions that ADMINISTRATOR has as other users. REASON is for the log. */
+void ph_support_watch_end(struct ph_support_watch *watch, struct ph_id administrator, const char *reason);
 
 #endif

@@ -42,8 +42,8 @@
 #include "mailauth/signer.h"
 #include "mailbox/deleter/deleter.h"
 #include "mailbox/notify/notifier.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/defaults.h"
-#include "mailbox/user/move.h"
 #include "mailbox/user/scripts.h"
 #include "migrate/store/migration.h"
 #include "migrate/store/standby.h"
@@ -245,6 +245,7 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
         .argon2_memory_kib = config->argon2_memory_kib,
         .argon2_passes = config->argon2_passes,
         .pbkdf2_iterations = config->pbkdf2_iterations,
+        .subaddress_separator = layers->config->root->smtp.subaddress_separator[0],
         .default_domain = config->default_domain,
         .is_shared_with_james = is_cassandra(layers) && layers->config->root->cassandra.shared_with_james,
         .can_send = layers->config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,

@@ -92,12 +92,12 @@ int ph_app_ldap_check(const struct ph_config *config, struct ph_error *err)
     return result;
 }
 
-static int prepare_name(void *ctx, struct ph_bytes user, struct ph_error *err)
+static int prepare_name(void *ctx, struct ph_bytes address, struct ph_error *err)
 {
     const struct ph_admin admin = ph_layers_admin(ctx);
     PH_LOCAL_ARENA(arena);
-    return ph_account_prepare_name(
-        &(struct ph_account_job){.admin = &admin, .user = user, .arena = &arena, .err = err});
+    return ph_account_prepare_name(&(struct ph_account_job){.admin = &admin, .arena = &arena, .err = err},
+                                   address);
 }
 
 static int rename_user(void *ctx, struct ph_bytes from, struct ph_bytes to, struct ph_error *err)
@@ -107,19 +107,19 @@ static int rename_user(void *ctx, struct ph_bytes from, struct ph_bytes to, stru
 }
 
 /* Writes only a change, because this runs whenever an entry is read from the directory. */
-static int set_quota(void *ctx, struct ph_bytes user, const uint64_t *bytes, struct ph_error *err)
+static int set_quota(void *ctx, struct ph_id user, const uint64_t *bytes, struct ph_error *err)
 {
     const struct ph_layers *layers = ctx;
     const struct ph_access administrator = {.is_administrator = true};
     const uint64_t max = bytes == NULL || *bytes == 0 ? PH_QUOTA_UNLIMITED : *bytes;
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
-    PH_TRY(ph_store_quota_limits_get(layers->db, user, limits, err));
+    PH_TRY(ph_store_quota_limits_get(layers->db, user, PH_BYTES(""), limits, err));
     const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
     const bool is_current =
         own->is_set[PH_QUOTA_OCTETS] ? bytes != NULL && own->max[PH_QUOTA_OCTETS] == max : bytes == NULL;
     return is_current ? PH_OK
-                      : ph_quota_set(layers->mailboxes, &administrator, PH_QUOTA_USER, user, PH_QUOTA_OCTETS,
-                                     bytes == NULL ? NULL : &max, err);
+                      : ph_quota_set(layers->mailboxes, &administrator, PH_QUOTA_USER, user.text,
+                                     PH_QUOTA_OCTETS, bytes == NULL ? NULL : &max, err);
 }
 
 int ph_app_ldap_open(struct ph_layers *layers, struct ph_error *err)

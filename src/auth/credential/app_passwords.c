@@ -7,6 +7,7 @@
 
 #include <sodium.h>
 
+#include "auth/access.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/utf8.h"
@@ -44,10 +45,10 @@ bool ph_app_password_hash(struct ph_bytes text, uint8_t out_hash[PH_APP_PASSWORD
     return has_form;
 }
 
-int ph_app_password_list(struct ph_db *db, struct ph_bytes user, ph_app_password_each *each, void *ctx,
+int ph_app_password_list(struct ph_db *db, struct ph_id user, ph_app_password_each *each, void *ctx,
                          struct ph_error *err)
 {
-    return user.len == 0 ? PH_OK : ph_store_app_password_list(db, user, each, ctx, err);
+    return !ph_id_is_set(user) ? PH_OK : ph_store_app_password_list(db, user, each, ctx, err);
 }
 
 /* ---- Creating and revoking ---- */
@@ -177,13 +178,16 @@ int ph_app_password_create(struct ph_db *db, const struct ph_clock *clock,
     return ph_db_apply(db, &plan, err);
 }
 
-int ph_app_password_revoke(struct ph_db *db, struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
+int ph_app_password_revoke(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes name,
+                           struct ph_error *err)
 {
+    struct ph_db *db = ph_accounts_db(accounts);
     struct search search = {.name = name};
     PH_TRY(ph_app_password_list(db, user, compare_name, &search, err));
     if (!search.is_found) {
-        return ph_fail(err, PH_ENOTFOUND, "%.*s has no app password \"%.*s\"", (int)user.len,
-                       (const char *)user.ptr, shown(name), (const char *)name.ptr);
+        const struct ph_bytes address = ph_user_name(accounts, user);
+        return ph_fail(err, PH_ENOTFOUND, "%.*s has no app password \"%.*s\"", (int)address.len,
+                       (const char *)address.ptr, shown(name), (const char *)name.ptr);
     }
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
@@ -192,43 +196,23 @@ int ph_app_password_revoke(struct ph_db *db, struct ph_bytes user, struct ph_byt
     return ph_db_apply(db, &plan, err);
 }
 
-struct move {
-    struct ph_plan *plan;
-    struct ph_bytes to; /* empty: only remove */
-};
-
-static int move_row(const struct ph_app_password_row *row, void *ctx)
+static int plan_removal(const struct ph_app_password_row *row, void *plan)
 {
-    const struct move *move = ctx;
-    if (move->to.len > 0 && row->hash.len > 0) {
-        struct ph_app_password_row moved = *row;
-        moved.user = move->to;
-        ph_store_app_password_put(move->plan, &moved);
-    }
-    ph_store_app_password_remove(move->plan, row->user, row->name);
+    ph_store_app_password_remove(plan, row->user, row->name);
     return PH_OK;
 }
 
-static int move_all(struct ph_db *db, struct ph_bytes user, struct move *move, struct ph_error *err)
-{
-    return user.len == 0 ? PH_OK : ph_store_app_password_list_with_remains(db, user, move_row, move, err);
-}
-
-int ph_app_password_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan,
+int ph_app_password_forget_user(struct ph_db *db, struct ph_id user, struct ph_plan *plan,
                                 struct ph_error *err)
 {
-    return move_all(db, user, &(struct move){.plan = plan}, err);
-}
-
-int ph_app_password_rename_user(struct ph_db *db, struct ph_bytes from, struct ph_bytes to,
-                                struct ph_plan *plan, struct ph_error *err)
-{
-    return move_all(db, from, &(struct move){plan, to}, err);
+    return ph_id_is_set(user) ? ph_store_app_password_list_with_remains(db, user, plan_removal, plan, err)
+                              : PH_OK;
 }
 
 /* ---- Checking ---- */
 
 struct check {
+    struct ph_accounts *accounts;
     const struct ph_app_password_use *use;
     struct ph_plan plan;
     bool is_use_due;
@@ -240,8 +224,9 @@ static int compare_hash(const struct ph_app_password_row *row, void *ctx)
 {
     struct check *check = ctx;
     const struct ph_app_password_use *use = check->use;
-    if (row->hash.len != PH_APP_PASSWORD_HASH || row->created_ms < use->earliest_ms ||
-        sodium_memcmp(row->hash.ptr, use->hash, row->hash.len) != 0) {
+    if (row->hash.len != PH_APP_PASSWORD_HASH ||
+        sodium_memcmp(row->hash.ptr, use->hash, row->hash.len) != 0 ||
+        !ph_credential_survives(check->accounts, use->user, row->created_ms)) {
         return PH_OK;
     }
     if (!ph_bytes_has_word(row->protocols, ph_bytes_str(use->protocol))) {
@@ -262,10 +247,12 @@ static int compare_hash(const struct ph_app_password_row *row, void *ctx)
     return PH_OK;
 }
 
-int ph_app_password_check(struct ph_db *db, const struct ph_app_password_use *use, struct ph_error *err)
+int ph_app_password_check(struct ph_accounts *accounts, const struct ph_app_password_use *use,
+                          struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    struct check check = {.use = use, .result = PH_ENOTFOUND, .err = err};
+    struct ph_db *db = ph_accounts_db(accounts);
+    struct check check = {.accounts = accounts, .use = use, .result = PH_ENOTFOUND, .err = err};
     ph_plan_init(&check.plan, &arena);
     PH_TRY(ph_app_password_list(db, use->user, compare_hash, &check, err));
     if (check.is_use_due) {

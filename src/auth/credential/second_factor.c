@@ -8,7 +8,7 @@
 #include <sodium.h>
 #include <stdio.h>
 
-#include "account/identity.h"
+#include "account/account_state.h"
 #include "account/records.h"
 #include "auth/access.h"
 #include "auth/auth-private.h"
@@ -34,7 +34,7 @@ const char *ph_second_factor_name(enum ph_second_factor factor)
     return names[factor];
 }
 
-enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct ph_bytes user)
+enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct ph_id user)
 {
     if (!ph_account_state_is_used(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR)) {
         return PH_SECOND_FACTOR_NONE;
@@ -42,8 +42,8 @@ enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct p
     PH_LOCAL_ARENA(arena);
     struct ph_bytes name = {0};
     enum ph_second_factor factor = PH_SECOND_FACTOR_NONE;
-    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR,
-                             ph_identity_key(ph_accounts_states(accounts), user, &arena), &arena, &name)) {
+    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR, user.text, &arena,
+                             &name)) {
         /* An unknown factor turns the password off too. */
         factor = ph_bytes_eq(name, ph_bytes_str(names[PH_SECOND_FACTOR_TOTP])) ? PH_SECOND_FACTOR_TOTP
                                                                                : PH_SECOND_FACTOR_OIDC;
@@ -51,7 +51,7 @@ enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct p
     return factor;
 }
 
-const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol)
+const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_id user, const char *protocol)
 {
     const enum ph_second_factor factor = ph_second_factor_of(accounts, user);
     /* `user verify` logs in as "admin", and opens nothing. */
@@ -72,17 +72,16 @@ struct job {
     struct ph_accounts *accounts;
     struct ph_arena arena;
     struct ph_plan plan;
-    struct ph_bytes key;
+    struct ph_id user;
     unsigned count; /* of the notes that were listed */
     struct ph_error *err;
 };
 
-static void begin(struct job *job, struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+static void begin(struct job *job, struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
-    *job = (struct job){.accounts = accounts, .err = err};
+    *job = (struct job){.accounts = accounts, .user = user, .err = err};
     ph_arena_init(&job->arena, 0);
     ph_plan_init(&job->plan, &job->arena);
-    job->key = ph_identity_key(ph_accounts_states(accounts), user, &job->arena);
 }
 
 static int end(struct job *job, int result)
@@ -99,7 +98,7 @@ static int apply(struct job *job)
 /* An empty VALUE removes the note. */
 static void plan_note(struct job *job, const char *name, struct ph_bytes value)
 {
-    ph_record_set(&job->plan, PH_RECORD_FACTOR_SECRETS, job->key, ph_bytes_str(name), value);
+    ph_record_set(&job->plan, PH_RECORD_FACTOR_SECRETS, job->user, ph_bytes_str(name), value);
 }
 
 static int plan_removal(const struct ph_record_entry *row, void *ctx)
@@ -113,13 +112,13 @@ static int plan_removal(const struct ph_record_entry *row, void *ctx)
 /* Counts the notes that start with PREFIX, and adds their removal to the plan. */
 static int list_notes(struct job *job, const char *prefix)
 {
-    return ph_records_list(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key,
+    return ph_records_list(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->user,
                            ph_bytes_str(prefix), plan_removal, job, job->err);
 }
 
 static int set_state(struct job *job, enum ph_second_factor factor)
 {
-    return ph_account_state_set(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->key,
+    return ph_account_state_set(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->user.text,
                                 ph_bytes_str(factor == PH_SECOND_FACTOR_NONE ? "" : names[factor]), job->err);
 }
 
@@ -129,14 +128,14 @@ static int replace(struct job *job, enum ph_second_factor factor, bool may_lag)
     PH_TRY(list_notes(job, ""));
     /* The notes show a factor that this server has not heard of yet. */
     if (may_lag || job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
-        ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->key, NULL,
-                             NULL)) {
+        ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->user.text,
+                             NULL, NULL)) {
         PH_TRY(set_state(job, factor));
     }
     return apply(job);
 }
 
-int ph_second_factor_set(struct ph_accounts *accounts, struct ph_bytes user, enum ph_second_factor factor,
+int ph_second_factor_set(struct ph_accounts *accounts, struct ph_id user, enum ph_second_factor factor,
                          struct ph_error *err)
 {
     struct job job;
@@ -144,17 +143,14 @@ int ph_second_factor_set(struct ph_accounts *accounts, struct ph_bytes user, enu
     return end(&job, replace(&job, factor, ph_db_may_lag(ph_accounts_db(accounts))));
 }
 
-int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
     struct job job;
-    begin(&job, accounts, name, err);
-    job.key = ph_identity_latest(ph_accounts_states(accounts), name, &job.arena);
-    return end(&job, ph_identity_was_removed(ph_accounts_states(accounts), job.key, &job.arena)
-                         ? replace(&job, PH_SECOND_FACTOR_NONE, false)
-                         : PH_OK);
+    begin(&job, accounts, user, err);
+    return end(&job, replace(&job, PH_SECOND_FACTOR_NONE, false));
 }
 
-int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_bytes user, struct ph_error *err)
+int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_id user, struct ph_error *err)
 {
     struct job job;
     begin(&job, auth->options.accounts, user, err);
@@ -218,7 +214,7 @@ static uint64_t now_s(const struct job *job)
 }
 
 /* The state comes last: without the notes, it would lock the user out. */
-int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes secret,
+int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes secret,
                            struct ph_bytes code, struct ph_recovery_codes *out_codes, struct ph_error *err)
 {
     if (!ph_totp_is_secret(secret)) {
@@ -237,7 +233,7 @@ int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_bytes user, s
     return end(&job, result == PH_OK ? set_state(&job, PH_SECOND_FACTOR_TOTP) : result);
 }
 
-int ph_recovery_codes_renew(struct ph_accounts *accounts, struct ph_bytes user,
+int ph_recovery_codes_renew(struct ph_accounts *accounts, struct ph_id user,
                             struct ph_recovery_codes *out_codes, struct ph_error *err)
 {
     struct job job;
@@ -246,7 +242,7 @@ int ph_recovery_codes_renew(struct ph_accounts *accounts, struct ph_bytes user,
     return end(&job, result == PH_OK ? apply(&job) : result);
 }
 
-int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_bytes user, unsigned *out_count,
+int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_id user, unsigned *out_count,
                             struct ph_error *err)
 {
     struct job job;
@@ -260,7 +256,7 @@ int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_bytes user, 
 
 static int get_note(struct job *job, const char *name, struct ph_bytes *out_value)
 {
-    return ph_record_get(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key,
+    return ph_record_get(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->user,
                          ph_bytes_str(name), &job->arena, out_value, job->err);
 }
 
@@ -303,7 +299,7 @@ static int judge_app_code(struct job *job, struct ph_bytes code, struct use use)
     return ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
 }
 
-int ph_second_factor_check(struct ph_auth *auth, struct ph_bytes user, struct ph_bytes code,
+int ph_second_factor_check(struct ph_auth *auth, struct ph_id user, struct ph_bytes code,
                            struct ph_error *err)
 {
     struct job job;

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The second factor of an account. With one, the user's password no longer works in mail programs. It is stored under the account's
- * key (account/identity.h).
+ * The second factor of an account. With one, the user's password no longer works in mail programs.
  *
  * A code works once, and wrong codes make further tries wait. Both are recorded without consensus: a server's check sees the checks
  * that have finished in its datacenter.
  *
- * USER is canonical. Threads: any. Blocking: the store, except where a function answers from memory.
+ * Threads: any. Blocking: the store, except where a function answers from memory.
  */
 #ifndef PH_AUTH_SECOND_FACTOR_H
 #define PH_AUTH_SECOND_FACTOR_H
@@ -20,22 +19,19 @@ enum ph_second_factor {
 };
 
 /* These three answer from memory. */
-enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct ph_bytes user);
+enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct ph_id user);
 /* Returns "none", "totp" or "oidc". */
 const char *ph_second_factor_name(enum ph_second_factor factor);
 /* Returns why the password of USER does not work for PROTOCOL, or NULL if it does. */
-const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_bytes user,
-                                     const char *protocol);
+const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_id user, const char *protocol);
 
 /* Sets FACTOR, and deletes the secret and the recovery codes. With TOTP, no code then works. It ends no session. */
-int ph_second_factor_set(struct ph_accounts *accounts, struct ph_bytes user, enum ph_second_factor factor,
+int ph_second_factor_set(struct ph_accounts *accounts, struct ph_id user, enum ph_second_factor factor,
                          struct ph_error *err) PH_MUST_USE;
-/* Deletes the second factor of the last holder of NAME, if that account was removed. */
-int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name,
-                           struct ph_error *err) PH_MUST_USE;
+/* Deletes the second factor of USER, who is removed. */
+int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 /* Ends the sessions of both pages, and the mail sessions that have logged in with the password. */
-int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_bytes user,
-                                  struct ph_error *err) PH_MUST_USE;
+int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
 enum { PH_RECOVERY_CODES = 10, PH_RECOVERY_CODE_BYTES = 20 };
 /* The store keeps only their hashes. */
@@ -44,17 +40,17 @@ struct ph_recovery_codes {
 };
 
 /* Turns TOTP on with SECRET (auth/credential/totp.h). Returns PH_EINVALID unless CODE is right for it now. It ends no session. */
-int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes secret,
+int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes secret,
                            struct ph_bytes code, struct ph_recovery_codes *out_codes,
                            struct ph_error *err) PH_MUST_USE;
 /* Replaces the recovery codes. */
-int ph_recovery_codes_renew(struct ph_accounts *accounts, struct ph_bytes user,
+int ph_recovery_codes_renew(struct ph_accounts *accounts, struct ph_id user,
                             struct ph_recovery_codes *out_codes, struct ph_error *err) PH_MUST_USE;
-int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_bytes user, unsigned *out_count,
+int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_id user, unsigned *out_count,
                             struct ph_error *err) PH_MUST_USE;
 
 /* Uses up CODE, which is of the app or a recovery code. PH_EDENIED: it is wrong or used. PH_ELIMIT: too many were wrong. */
-int ph_second_factor_check(struct ph_auth *auth, struct ph_bytes user, struct ph_bytes code,
+int ph_second_factor_check(struct ph_auth *auth, struct ph_id user, struct ph_bytes code,
                            struct ph_error *err) PH_MUST_USE;
 
 /* Call it before ph_login_password: a user with TOTP then needs CODE too. CODE may be empty, and lives until DONE. */

@@ -6,8 +6,10 @@
 
 #include <sodium.h>
 
+#include "auth/access.h"
 #include "auth/credential/user_tokens.h"
 #include "base/buf.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { SECRET_BYTES = 32, NAME_MAX_BYTES = 64 };
@@ -140,9 +142,9 @@ int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct
     const struct ph_admin_token_row row = {
         .hash = hash_token(ph_bytes_str(out_text), &arena),
         .name = options->name,
-        .scopes = ph_bytes_str(options->user.len > 0
-                                   ? ph_arena_printf(&arena, "%s%.*s", OF_USER, (int)options->user.len,
-                                                     (const char *)options->user.ptr)
+        .scopes = ph_bytes_str(ph_id_is_set(options->user)
+                                   ? ph_arena_printf(&arena, "%s%.*s", OF_USER, (int)options->user.text.len,
+                                                     (const char *)options->user.text.ptr)
                                    : format_scopes(options->scopes, options->domains, &arena)),
         .created_ms = now_ms,
         .expires_ms = options->days == 0 ? 0 : now_ms + options->days * DAY_MS,
@@ -297,39 +299,38 @@ int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_byt
     return ph_token_scopes_parse(row.scopes, &out_grant->scopes, err);
 }
 
-int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
-                        struct ph_arena *arena, struct ph_bytes *out_user, struct ph_bytes *out_name,
-                        int64_t *out_created_ms, struct ph_error *err)
+static int check_owner(struct ph_accounts *accounts, const struct ph_admin_token_row *row,
+                       struct ph_error *err)
 {
-    struct ph_admin_token_row row = {0};
-    int result = find_token(db, clock, text, arena, &row, err);
-    if (result == PH_OK && !ph_bytes_starts(row.scopes, ph_bytes_str(OF_USER))) {
-        result = ph_fail(err, PH_EDENIED, "this is an admin API token, not a JMAP token");
-    }
-    if (result == PH_OK) {
-        *out_user = ph_bytes_from(row.scopes, sizeof OF_USER - 1);
-        *out_name = row.name;
-        *out_created_ms = row.created_ms;
-    }
-    return result;
+    return ph_credential_survives(accounts, ph_token_user(row->scopes), row->created_ms)
+               ? PH_OK
+               : ph_fail(err, PH_EDENIED, "the token belongs to an earlier user of that name");
 }
 
-int ph_token_check_hash(struct ph_db *db, const struct ph_clock *clock, const uint8_t hash[PH_TOKEN_HASH],
-                        struct ph_bytes user, struct ph_error *err)
+int ph_token_check_user(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes text,
+                        struct ph_arena *arena, struct ph_id *out_user, struct ph_bytes *out_name,
+                        struct ph_error *err)
 {
-    struct ph_arena arena;
     struct ph_admin_token_row row = {0};
-    ph_arena_init(&arena, 0);
-    int result = find_hash(db, clock, ph_bytes_of(hash, PH_TOKEN_HASH), &arena, &row, err);
-    if (result == PH_OK && (!ph_bytes_starts(row.scopes, ph_bytes_str(OF_USER)) ||
-                            !ph_bytes_eq(ph_bytes_from(row.scopes, sizeof OF_USER - 1), user))) {
-        result = ph_fail(err, PH_EDENIED, "the token belongs to another user");
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(find_token(ph_accounts_db(accounts), clock, text, arena, &row, err));
+    *out_user = ph_token_user(row.scopes);
+    *out_name = row.name;
+    return ph_id_is_set(*out_user) ? check_owner(accounts, &row, err)
+                                   : ph_fail(err, PH_EDENIED, "this is an admin API token, not a JMAP token");
 }
 
-int ph_token_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan, struct ph_error *err)
+int ph_token_check_hash(struct ph_accounts *accounts, const struct ph_clock *clock,
+                        const uint8_t hash[PH_TOKEN_HASH], struct ph_id user, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_admin_token_row row = {0};
+    PH_TRY(find_hash(ph_accounts_db(accounts), clock, ph_bytes_of(hash, PH_TOKEN_HASH), &arena, &row, err));
+    return ph_id_eq(ph_token_user(row.scopes), user)
+               ? check_owner(accounts, &row, err)
+               : ph_fail(err, PH_EDENIED, "the token belongs to another user");
+}
+
+int ph_token_forget_user(struct ph_db *db, struct ph_id user, struct ph_plan *plan, struct ph_error *err)
 {
     return ph_user_tokens_list(db, user, note_found, &(struct search){.plan = plan}, err);
 }

@@ -8,6 +8,7 @@
 #ifndef PH_AUTH_TOKENS_H
 #define PH_AUTH_TOKENS_H
 
+#include "account/accounts.h"
 #include "auth/grant.h"
 #include "store/account/admin_token.h"
 
@@ -53,7 +54,7 @@ struct ph_token_options {
     struct ph_bytes name;
     unsigned scopes;         /* 0 where it is a user's */
     struct ph_bytes domains; /* as in struct ph_grant */
-    struct ph_bytes user;    /* canonical; empty: it is of the admin API */
+    struct ph_id user;       /* not set: it is of the admin API */
     unsigned days;           /* 0: it does not expire */
 };
 /* PH_ECONFLICT: there is one of that name. OUT_TEXT gets the token, with a NUL behind it: the only time that it is seen. */
@@ -65,16 +66,17 @@ int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err
 int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
                    struct ph_arena *arena, struct ph_grant *out_grant, struct ph_bytes *out_name,
                    struct ph_error *err) PH_MUST_USE;
-/* The user whose token TEXT is, and its name, in ARENA; and when it was made. PH_EDENIED as above. */
-int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
-                        struct ph_arena *arena, struct ph_bytes *out_user, struct ph_bytes *out_name,
-                        int64_t *out_created_ms, struct ph_error *err) PH_MUST_USE;
+/* The user whose token TEXT is, and the token's name, in ARENA. PH_EDENIED as above, and if that account was removed. */
+int ph_token_check_user(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes text,
+                        struct ph_arena *arena, struct ph_id *out_user, struct ph_bytes *out_name,
+                        struct ph_error *err) PH_MUST_USE;
 /* What the store has of TEXT. */
 enum { PH_TOKEN_HASH = 32 };
 void ph_token_hash(struct ph_bytes text, uint8_t out_hash[PH_TOKEN_HASH]);
 /* Whether the token with HASH still is USER's. PH_EDENIED. */
-int ph_token_check_hash(struct ph_db *db, const struct ph_clock *clock, const uint8_t hash[PH_TOKEN_HASH],
-                        struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+int ph_token_check_hash(struct ph_accounts *accounts, const struct ph_clock *clock,
+                        const uint8_t hash[PH_TOKEN_HASH], struct ph_id user,
+                        struct ph_error *err) PH_MUST_USE;
 /* Cuts the domains off the stored SCOPES of a token, and returns them. They are empty for a token of all domains. */
 struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes);
 /* Calls EACH for every token that names the canonical DOMAIN. */
@@ -85,7 +87,7 @@ int ph_token_each_of_domain(struct ph_db *db, struct ph_bytes domain,
 int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_bytes successor,
                            struct ph_error *err) PH_MUST_USE;
 /* Adds to PLAN that the tokens of USER, who goes, go with him. */
-int ph_token_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan,
+int ph_token_forget_user(struct ph_db *db, struct ph_id user, struct ph_plan *plan,
                          struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -31,7 +31,7 @@ struct ph_bytes ph_web_session_id(const struct ph_web_session *session, struct p
     return mark_of(session, arena).name;
 }
 
-int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_password_stamp *out_stamp,
+int ph_password_stamp_get(struct ph_db *db, struct ph_id user, struct ph_password_stamp *out_stamp,
                           struct ph_error *err)
 {
     _Static_assert(sizeof out_stamp->hash == crypto_hash_sha256_BYTES, "a stamp is a SHA-256 hash");
@@ -66,7 +66,7 @@ static struct ph_bytes make_token(const struct ph_web_session *session, struct p
     PH_LOCAL(ph_buf_wipe) struct ph_buf text = PH_BUF(SIZE_MAX);
     randombytes_buf(ph_buf_reserve(&raw, TOKEN_BYTES_MAX), RANDOM_BYTES);
     raw.len = RANDOM_BYTES;
-    ph_buf_bytes(&raw, session->user);
+    ph_buf_bytes(&raw, session->user.text);
     ph_buf_str(&raw, session->via.len > 0 ? "\n" : "");
     ph_buf_bytes(&raw, session->via);
     (void)ph_buf_reserve(&text, TOKEN_BYTES_MAX);
@@ -102,9 +102,9 @@ int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct p
 {
     struct ph_web_session session = {.token = token, .page = ph_web_token_page(token)};
     const struct ph_bytes claim = claim_of(ph_bytes_from(token, prefix_of(session.page).len), arena);
-    session.user = ph_bytes_first(claim, ph_bytes_find(claim, '\n'));
-    session.via = ph_bytes_from(claim, session.user.len + 1);
-    if (session.user.len == 0) {
+    session.user = ph_id_stored(ph_bytes_first(claim, ph_bytes_find(claim, '\n')));
+    session.via = ph_bytes_from(claim, session.user.text.len + 1);
+    if (!ph_id_is_set(session.user)) {
         return ph_fail(err, PH_EDENIED, "malformed session token");
     }
     int result = ph_password_stamp_get(db, session.user, &session.stamp, err);

@@ -2,7 +2,7 @@
 /*
  * Sessions of the self-service page and the console. They are in the store, so every node accepts them and a restart keeps them.
  *
- * A token holds 256 random bits, the page, the user's name and how they signed in. The store has only a hash of the token and of a stamp of the user's
+ * A token holds 256 random bits, the page, the user's id and how they signed in. The store has only a hash of the token and of a stamp of the user's
  * password, in a row that expires. A session therefore ends with any change of the password.
  *
  * Threads: any. Blocking: the store.
@@ -10,6 +10,7 @@
 #ifndef PH_AUTH_WEB_SESSIONS_H
 #define PH_AUTH_WEB_SESSIONS_H
 
+#include "base/id.h"
 #include "db/db.h"
 
 /* The protocol names of the pages' logins. */
@@ -40,12 +41,12 @@ enum { PH_WEB_SESSION_HASH_BYTES = 32 };
 struct ph_password_stamp {
     uint8_t hash[PH_WEB_SESSION_HASH_BYTES];
 };
-/* Reads the stamp of USER (canonical). Returns PH_ENOTFOUND, with a stamp of zeros, if the user does not exist. */
-int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_password_stamp *out_stamp,
+/* Reads the stamp of USER. Returns PH_ENOTFOUND, with a stamp of zeros, if the user does not exist. */
+int ph_password_stamp_get(struct ph_db *db, struct ph_id user, struct ph_password_stamp *out_stamp,
                           struct ph_error *err) PH_MUST_USE;
 
 struct ph_web_session {
-    struct ph_bytes user;  /* canonical */
+    struct ph_id user;
     struct ph_bytes token; /* ASCII */
     struct ph_password_stamp stamp;
     enum ph_web_page page;
@@ -57,7 +58,8 @@ struct ph_web_session {
 /* Stores a new session with the other members of SESSION, and sets its token, in ARENA. */
 int ph_web_session_begin(struct ph_db *db, const struct ph_clock *clock, struct ph_web_session *session,
                          unsigned seconds, struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
-/* Finds the session of TOKEN, which it borrows. Returns PH_EDENIED if there is none, or if it has ended. */
+/* Finds the session of TOKEN, which it borrows. Returns PH_EDENIED if there is none, or if it has ended.
+ * The caller checks that its user still has access. */
 int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes token,
                         struct ph_arena *arena, struct ph_web_session *out_session,
                         struct ph_error *err) PH_MUST_USE;

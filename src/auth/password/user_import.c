@@ -3,6 +3,7 @@
 
 #include <sodium.h>
 
+#include "account/ids.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/james_password.h"
 #include "auth/password/password.h"
@@ -128,8 +129,8 @@ static struct ph_bytes bare_hash(struct ph_bytes hash)
     return end + 1 < hash.len && hash.ptr[end + 1] == '$' ? ph_bytes_from(hash, end + 1) : hash;
 }
 
-bool ph_credential_matches(const struct ph_user_row *stored, const struct ph_user_row *row,
-                           struct ph_bytes plain)
+bool ph_credential_matches(struct ph_accounts *accounts, const struct ph_user_row *stored,
+                           const struct ph_user_row *row, struct ph_bytes plain)
 {
     if (plain.len == 0) {
         return ph_bytes_eq(bare_hash(stored->password), bare_hash(row->password));
@@ -139,6 +140,7 @@ bool ph_credential_matches(const struct ph_user_row *stored, const struct ph_use
         ph_password_prepare(plain, PH_SASLPREP_QUERY, &prepared, NULL) == PH_OK) {
         plain = ph_buf_view(&prepared);
     }
-    const int result = ph_password_verify(stored->alg, stored->password, stored->name, plain, NULL);
+    const int result =
+        ph_password_verify(stored->alg, stored->password, ph_user_name(accounts, stored->id), plain, NULL);
     return result == PH_OK;
 }

@@ -24,7 +24,7 @@ int ph_credential_parse(const struct ph_accounts *accounts, const struct ph_cred
                         struct ph_error *err) PH_MUST_USE;
 struct ph_credential_text ph_credential_format(const struct ph_user_row *row, struct ph_arena *arena);
 /* Checks whether STORED has the credential that ph_credential_parse returned. A plain password costs one hash. */
-bool ph_credential_matches(const struct ph_user_row *stored, const struct ph_user_row *row,
-                           struct ph_bytes plain);
+bool ph_credential_matches(struct ph_accounts *accounts, const struct ph_user_row *stored,
+                           const struct ph_user_row *row, struct ph_bytes plain);
 
 #endif

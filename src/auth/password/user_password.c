@@ -6,15 +6,16 @@
 #include "auth/password/user_password.h"
 
 #include "account/account_state.h"
+#include "account/address.h"
 #include "account/directory/directory.h"
-#include "account/user_name.h"
+#include "account/ids.h"
 #include "auth/password/james_password.h"
 #include "auth/sasl/scram.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/work/turnstile.h"
 
-int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes bytes,
+int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes address, struct ph_bytes bytes,
                      struct ph_arena *arena, struct ph_bytes *out_alg, char out_hash[PH_PASSWORD_HASH_MAX],
                      struct ph_error *err)
 {
@@ -28,7 +29,7 @@ int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes user, s
     char *algorithm = ph_arena_alloc(arena, PH_JAMES_PASSWORD_ALGORITHM_MAX);
     ph_james_password_algorithm(options->pbkdf2_iterations, algorithm);
     *out_alg = ph_bytes_str(algorithm);
-    return ph_james_password_hash(algorithm, user, bytes, out_hash, err);
+    return ph_james_password_hash(algorithm, address, bytes, out_hash, err);
 }
 
 static void derive_scram(const struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
@@ -47,11 +48,12 @@ static void derive_scram(const struct ph_accounts *accounts, struct ph_bytes pre
 }
 
 /* James would not change the keys of SCRAM with the password, so a shared keyspace has none. */
-static int hash_prepared(const struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
+static int hash_prepared(struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
                          struct ph_user_row *row, struct ph_error *err)
 {
     char hash[PH_PASSWORD_HASH_MAX];
-    PH_TRY(ph_accounts_hash(accounts, row->name, prepared, arena, &row->alg, hash, err));
+    PH_TRY(
+        ph_accounts_hash(accounts, ph_user_name(accounts, row->id), prepared, arena, &row->alg, hash, err));
     row->password = ph_bytes_str(ph_arena_strdup(arena, ph_bytes_str(hash)));
     if (!ph_accounts_options(accounts)->is_shared_with_james) {
         derive_scram(accounts, prepared, arena, row);
@@ -77,7 +79,7 @@ int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *se
 {
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    struct ph_user_row row = {.name = seen->name};
+    struct ph_user_row row = {.id = seen->id};
     PH_TRY(hash_prepared(accounts, prepared, &arena, &row, err));
     ph_plan_init(&plan, &arena);
     /* Another datacenter may have had a new password for hours. Concurrent renewals need different times, or their keys would mix. */
@@ -91,29 +93,34 @@ static int hash_in_turn(struct ph_accounts *accounts, struct ph_bytes password, 
                         struct ph_user_row *row, struct ph_error *err)
 {
     static struct ph_turnstile hashes = PH_TURNSTILE(2);
-    const struct ph_owners owners = ph_owners_of_user(row->name);
+    const struct ph_owners owners = ph_owners_of_user(row->id.text);
     ph_turnstile_enter(&hashes, &owners);
     const int result = ph_user_hash_password(accounts, password, arena, row, err);
     ph_turnstile_leave(&hashes, &owners);
     return result;
 }
 
-int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
+int ph_user_add(struct ph_accounts *accounts, struct ph_bytes address, struct ph_bytes password,
                 struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
-    PH_TRY(ph_address_canonical(user, &arena, &row.name, err));
-    PH_TRY(ph_user_check_new(accounts, row.name, err));
+    PH_TRY(ph_address_canonical(address, &arena, &address, err));
+    PH_TRY(ph_user_check_new(accounts, address, err));
+    row.id = ph_user_id(accounts, address);
     PH_TRY(hash_in_turn(accounts, password, &arena, &row, err));
     return ph_user_insert(accounts, &row, err);
 }
 
-int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
-    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user, NULL, NULL)) {
-        return ph_fail(err, PH_EINVALID, "%.*s is a shared mailbox, which has no password", (int)user.len,
-                       (const char *)user.ptr);
+    const struct ph_bytes name = ph_user_name(accounts, user);
+    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user.text, NULL, NULL)) {
+        return ph_fail(err, PH_EINVALID, "%.*s is a shared mailbox, which has no password", (int)name.len,
+                       (const char *)name.ptr);
+    }
+    if (!ph_user_is_current(accounts, user)) {
+        return ph_fail(err, PH_ENOTFOUND, "user %.*s does not exist", (int)name.len, (const char *)name.ptr);
     }
     if (ph_accounts_directory(accounts) == NULL) {
         return ph_store_user_check(ph_accounts_db(accounts), user, err);
@@ -122,17 +129,16 @@ int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_bytes u
     const int result = ph_user_is_in_directory(accounts, user, &is_in_directory, err);
     return is_in_directory
                ? ph_fail(err, PH_EDENIED, "the password of %.*s is in the directory: change it there",
-                         (int)user.len, (const char *)user.ptr)
+                         (int)name.len, (const char *)name.ptr)
                : result;
 }
 
-int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
+int ph_user_set_password(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes password,
                          struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    struct ph_user_row row = {0};
-    PH_TRY(ph_user_canonical(accounts, user, &arena, &row.name, err));
-    PH_TRY(ph_user_check_local_password(accounts, row.name, err));
+    struct ph_user_row row = {.id = user};
+    PH_TRY(ph_user_check_local_password(accounts, user, err));
     PH_TRY(hash_in_turn(accounts, password, &arena, &row, err));
     return ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err);
 }
@@ -146,7 +152,7 @@ static bool depends_on_name(struct ph_bytes algorithm)
             !(ph_bytes_ieq(mode, PH_BYTES("/plain")) || ph_bytes_ieq(mode, PH_BYTES("/legacy"))));
 }
 
-int ph_user_check_hash_moves(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+int ph_user_check_hash_moves(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};

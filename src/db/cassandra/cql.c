@@ -124,7 +124,7 @@ static int read_param(const char *text, size_t *at, struct ph_cql_ready *ready, 
     char form = 0;
     if (isalpha((unsigned char)text[*at])) {
         form = text[(*at)++];
-        if (strchr(number == 0 ? "teolh" : "pranudlfhmws", form) == NULL) {
+        if (strchr(number == 0 ? "teolh" : "pranudlfhmcws", form) == NULL) {
             return ph_fail(err, PH_EBUG, "unknown parameter form %c in statement: %s", form, text);
         }
     }

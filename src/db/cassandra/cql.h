@@ -9,7 +9,8 @@
  * Parameters stand as ?1, ?2, ... and are the statement's. A letter behind the number derives a value of it:
  *   ?3p, ?3r   of a mapping, "alias:bob@example.org": "alias:", and what is behind it
  *   ?1a        an address: the parameter, "@", and the next parameter
- *   ?1m        of an address or a mapping: its domain
+ *   ?1m        of an address, an id or a mapping: its domain (that of an id's first address)
+ *   ?2c        of what follows the "@" of an id: the same
  *   ?3w        of a token's scopes: ph_token_owner
  *   ?2n        of a boolean: 1 if it is false, else 0
  *   ?2u        as it is; null leaves its column alone in an UPDATE too

@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "base/id.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
@@ -54,11 +55,12 @@ static struct ph_bytes part_of_mapping(struct ph_bytes mapping, char form)
     return form == 'p' ? ph_bytes_first(mapping, behind) : ph_bytes_from(mapping, behind);
 }
 
-/* Returns what follows the last "@". Without one, returns what follows the type, as in "domainAlias:example.org". */
+/* Returns the domain of an address, or the first domain of an id. Without an "@", returns what follows the type, as in "domainAlias:example.org". */
 static struct ph_bytes domain_of(struct ph_bytes text)
 {
     const uint8_t *at = text.len == 0 ? NULL : memrchr(text.ptr, '@', text.len);
-    return ph_bytes_from(text, (at != NULL ? (size_t)(at - text.ptr) : ph_bytes_find(text, ':')) + 1);
+    return at != NULL ? ph_bytes_from(ph_id_first_address(text), (size_t)(at - text.ptr) + 1)
+                      : ph_bytes_from(text, ph_bytes_find(text, ':') + 1);
 }
 
 /* Behind every row that was written of a message, also by a node whose clock is ahead: such rows are written in the
@@ -106,6 +108,7 @@ static int derive(const struct ph_cql_param *param, const struct ph_value *param
     case 'p':
     case 'r': out->bytes = part_of_mapping(value->bytes, param->form); return PH_OK;
     case 'm': out->bytes = domain_of(value->bytes); return PH_OK;
+    case 'c': out->bytes = ph_bytes_first(value->bytes, ph_bytes_find(value->bytes, '#')); return PH_OK;
     case 'w': out->bytes = ph_token_owner(value->bytes); return PH_OK;
     case 'a':
         *out = ph_text_str(ph_arena_printf(arena, "%.*s@%.*s", (int)value->bytes.len,

@@ -355,7 +355,7 @@ static void finish(struct ph_cassandra_run *run)
         plan->error = run->error;
         plan->error.code = result;
         if ((result == PH_EUNAVAILABLE || result == PH_EUNKNOWN_OUTCOME || result == PH_EBUG) &&
-            plan->refusal == NULL && !ph_cassandra_removals_own(plan)) {
+            !ph_cassandra_removals_own(plan)) {
             log_failure(engine, plan);
         }
     } else if (plan->count > 0) {
@@ -441,10 +441,9 @@ static void pump(struct ph_cassandra_run *run)
         case STEP:
             if (is_expired(run)) {
                 struct ph_error err = {0};
-                const char *reason = run->plan->refusal != NULL
-                                         ? run->plan->refusal
-                                         : "the write timed out before it was sent to Cassandra";
-                fail(run, ph_fail(&err, PH_EUNAVAILABLE, "%s", reason), &err);
+                fail(run,
+                     ph_fail(&err, PH_EUNAVAILABLE, "the write timed out before it was sent to Cassandra"),
+                     &err);
                 break;
             }
             ph_cassandra_step_fill(run);

@@ -47,7 +47,6 @@ static const struct allowance {
     {"BLOB_NEWEST_FIRST", SCANS, "recovery stops at the first row that was durable"},
     {"BLOB_LAST_BEFORE", SCANS, "only for a segment whose verified part ends in zeros"},
     {"BLOB_MESSAGES", SCANS, "once per start, and only after a power cut tore a record"},
-    {"MAPPING_DELETE_DOMAIN", SCANS, "once per removed domain"},
     {"EXPUNGED_INSERT_OF", SORTS, "sorts only the UIDs of the request"},
     {"METADATA_COUNT_TRUTH", SCANS, "once per task that reads the whole table anyway"},
     {"METADATA_COUNT_PROJECTION", SCANS, "once per task that reads the whole table anyway"},

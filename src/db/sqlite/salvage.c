@@ -22,6 +22,8 @@ enum loss {
     "messageId, mailboxId, uid, modSeq, threadId, flagAnswered, flagDeleted, flagDraft, flagFlagged, "        \
     "flagRecent, flagSeen, flagUser, userFlags, internalDate, save_date, bodyStartOctet, fullContentOctets, " \
     "headerContent, bodyContent"
+/* The ids that have the state PH_ACCOUNT_NAME (account/records.def). Their first domain may be gone. */
+#define RENAMED_IDS "(SELECT substr(key, 3) FROM annotation WHERE key GLOB 'o/*')"
 #define FROM_LIST(table) "(" MESSAGE_COLUMNS ") SELECT " MESSAGE_COLUMNS " FROM " table
 
 /* A rule may use the tables of the rules above it. */
@@ -35,14 +37,16 @@ static const struct rule {
     {"settings", LOSES_OTHER, true},
     {"secret", LOSES_OTHER, true},
     {"annotation", LOSES_SETTINGS, true},
-    {"domains", LOSES_SETTINGS, true, NULL, "SELECT domain FROM user"},
+    {"domains", LOSES_SETTINGS, true, NULL, "SELECT domain FROM user WHERE name NOT IN " RENAMED_IDS},
     {"mailbox", LOSES_SETTINGS, true, "mailboxPathV3",
      "SELECT mailboxId, namespace, user, mailboxName, uidvalidity FROM mailboxPathV3"},
     {"mailboxPathV3", LOSES_SETTINGS, true, "mailbox",
      "SELECT mailboxbase_namespace, mailboxbase_user, name, id, uidvalidity FROM mailbox"},
     {"user", LOSES_SETTINGS, true, NULL,
-     "(name, domain) SELECT user, domain FROM mailboxPathV3 JOIN domains "
-     "ON domain = substr(user, instr(user, '@') + 1) WHERE instr(user, '@') > 1"},
+     "(name, domain) SELECT user, home FROM (SELECT user, substr(rest, 1, instr(rest, '#') - 1) AS home FROM "
+     "(SELECT user, substr(user, instr(user, '@') + 1) || '#' AS rest FROM mailboxPathV3 WHERE instr(user, '@') > 1) "
+     "WHERE rest NOT GLOB '*#[a-z]*') " /* not a hidden user */
+     "WHERE home IN (SELECT domain FROM domains) OR user IN " RENAMED_IDS},
     {"aclv2", LOSES_SETTINGS, false, NULL, "SELECT mailboxid, userName, rights FROM UserMailboxACL"},
     {"UserMailboxACL", LOSES_SETTINGS, false, NULL, "SELECT key, id, rights FROM aclv2"},
     {"imapUidTable", LOSES_OTHER, false, NULL, FROM_LIST("messageIdTable")},

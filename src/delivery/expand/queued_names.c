@@ -2,250 +2,168 @@
 #include "delivery/expand/queued_names.h"
 
 #include "account/address.h"
-#include "account/customers.h"
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
-#include "account/identity.h"
-#include "account/records.h"
-#include "account/withdrawn.h"
 #include "base/local.h"
 #include "delivery/delivery-private.h"
-#include "delivery/expand/recipient.h"
+#include "delivery/expand/holders.h"
 #include "delivery/policy/policy.h"
-#include "delivery/policy/rules.h"
+
+static bool survives(struct ph_accounts *accounts, const struct ph_queue_message *message, struct ph_id user)
+{
+    return !ph_id_is_set(user) || ph_id_survives(ph_accounts_states(accounts), user, message->queued_us);
+}
 
 bool ph_queued_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
-                    struct ph_arena *arena, struct ph_bytes *out_user)
+                    struct ph_id *out_user)
 {
-    return ph_identity_follow(ph_accounts_states(accounts), ph_bytes_str(message->user), message->queued_us,
-                              arena, out_user);
+    *out_user = ph_queue_user_id(message);
+    return survives(accounts, message, *out_user);
 }
 
 bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message *message,
-                     struct ph_arena *arena, struct ph_bytes *out_user)
+                     struct ph_id *out_user)
 {
-    return ph_identity_follow(ph_accounts_states(accounts), ph_bytes_str(ph_queue_account(message)),
-                              message->queued_us, arena, out_user);
+    *out_user = ph_queue_account_id(message);
+    return survives(accounts, message, *out_user);
 }
 
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
                          struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    struct ph_bytes user;
-    struct ph_bytes renamed;
-    const bool exists = ph_queued_user(accounts, message, &arena, &user);
-    const char *reason = !exists ? "was removed" : ph_user_is_blocked(accounts, user) ? "is suspended" : NULL;
-    /* The lookup itself renames an account whose entry has a new address. */
-    if (reason == NULL && ph_directory_refuses(accounts, user, &arena) &&
-        (!ph_queued_user(accounts, message, &arena, &renamed) ||
-         ph_directory_refuses(accounts, renamed, &arena))) {
-        reason = "is disabled or deleted in the directory";
-    }
+    struct ph_id user;
+    const char *reason = !ph_queued_user(accounts, message, &user) ? "was removed"
+                         : ph_user_is_blocked(accounts, user)      ? "is suspended"
+                         : ph_directory_refuses(accounts, user, &arena)
+                             ? "is disabled or deleted in the directory"
+                             : NULL;
     return reason == NULL ? PH_OK : ph_fail(err, PH_EDENIED, "the user %s", reason);
 }
 
-/* Replaces the canonical *NAME, if it has changed hands. Returns PH_ECONFLICT if it has not, and PH_ENOTFOUND for a removed account. */
-static int follow_name(struct ph_account_states *states, uint64_t at_us, struct ph_arena *arena,
-                       struct ph_bytes *name)
+static bool is_user(struct ph_delivery *delivery, struct ph_bytes address)
 {
-    const struct ph_holder holder = ph_identity_at(states, *name, at_us, arena);
-    const bool was_mapping =
-        holder.is_vacant && (ph_identity_is_vacant(states, *name) || ph_bytes_eq(holder.key, PH_BYTES("#")));
-    if (was_mapping || ph_bytes_eq(holder.key, ph_identity_key(states, *name, arena))) {
-        return PH_ECONFLICT;
-    }
-    return ph_identity_find(states, holder.key, arena, name) ? PH_OK : PH_ENOTFOUND;
+    struct ph_id user;
+    return ph_user_find(delivery->shared->options.accounts, address, &delivery->arena, &user, NULL) !=
+           PH_ENOTFOUND;
 }
 
-/* Returns PH_ECONFLICT if the address has not changed hands. */
-static int follow_spelling(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
+/* Reports whether the domain of the canonical NAME has changed hands since AT_US, and no user has had NAME all the time. */
+static bool is_of_next_tenure(struct ph_delivery *delivery, struct ph_bytes name, uint64_t at_us)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    struct ph_account_states *states = ph_accounts_states(options->accounts);
-    struct ph_arena *arena = &delivery->arena;
-    struct ph_bytes name;
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    if (ph_address_canonical(*address, arena, &name, NULL) != PH_OK ||
-        !ph_address_split(name, &local, &domain)) {
-        return PH_ECONFLICT;
-    }
-    const size_t tag = ph_bytes_find(local, (uint8_t)options->subaddress_separator);
-    const bool has_tag = tag < local.len && ph_recipient_is_missing(options->accounts, '\0', name);
-    const struct ph_bytes base = ph_address_join(ph_bytes_first(local, tag), domain, arena);
-    (void)!ph_user_check(options->accounts, has_tag ? base : name,
-                         NULL); /* applies a change in the directory */
-    int result = follow_name(states, at_us, arena, &name);
-    if (result == PH_ECONFLICT && has_tag) {
-        name = base;
-        result = follow_name(states, at_us, arena, &name);
-    }
-    *address = result == PH_OK ? name : *address;
-    return result;
-}
-
-int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
-{
-    const struct ph_deliveries_options *options = &delivery->shared->options;
-    int result = follow_spelling(delivery, at_us, address);
-    if (result == PH_ECONFLICT &&
-        ph_account_state_is_used(ph_accounts_states(options->accounts), PH_ACCOUNT_HOLDERS)) {
-        struct ph_bytes name = ph_recipient_follow_domain_aliases(
-            options->accounts, options->subaddress_separator, *address, &delivery->arena);
-        result = name.len > 0 ? follow_spelling(delivery, at_us, &name) : result;
-        *address = result == PH_OK ? name : *address;
-    }
-    return result == PH_ECONFLICT ? PH_OK : result;
-}
-
-int ph_delivery_find_alias_removal(struct ph_delivery *delivery, struct ph_bytes address, uint64_t *out_us,
-                                   struct ph_error *err)
-{
-    const struct ph_deliveries_options *options = &delivery->shared->options;
-    struct ph_arena *arena = &delivery->arena;
-    *out_us = 0;
-    if (!ph_account_state_is_used(ph_accounts_states(options->accounts), PH_ACCOUNT_HOLDERS)) {
-        return PH_OK;
-    }
-    struct ph_bytes names[] = {
-        {0},
-        ph_recipient_follow_domain_aliases(options->accounts, options->subaddress_separator, address, arena)};
-    if (ph_address_canonical(address, arena, &names[0], NULL) != PH_OK) {
-        return PH_OK;
-    }
-    const size_t count = names[1].len > 0 ? 2 : 1;
-    const bool has_tag = ph_recipient_is_missing(options->accounts, '\0', names[count - 1]);
-    uint64_t held_until_us = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct ph_former_holders former;
-        if (has_tag) {
-            names[i] = ph_policy_base_address(names[i], options->subaddress_separator, arena);
-        }
-        ph_identity_former(ph_accounts_states(options->accounts), names[i], arena, &former);
-        /* The delivery meets any other error of the lookup again. */
-        const uint64_t until_us =
-            ph_user_check(options->accounts, names[i], NULL) == PH_OK ? UINT64_MAX : former.until_us;
-        held_until_us = until_us > held_until_us ? until_us : held_until_us;
-    }
-    for (size_t i = 0; held_until_us > 0 && i < count; i++) {
-        uint64_t removed_us = 0;
-        PH_TRY(ph_withdrawn_get(options->accounts,
-                                &(struct ph_granted){PH_RECORD_ALIASES, names[i], PH_BYTES("")}, &removed_us,
-                                err));
-        *out_us = removed_us > *out_us && removed_us < held_until_us ? removed_us : *out_us;
-    }
-    return PH_OK;
-}
-
-bool ph_delivery_has_parted(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,
-                            uint64_t at_us)
-{
-    struct ph_accounts *accounts = delivery->shared->options.accounts;
     const struct ph_bytes base =
-        ph_policy_base_address(address, delivery->shared->options.subaddress_separator, &delivery->arena);
-    return !ph_domains_have_same_customer(accounts, ph_domain_of(address), ph_domain_of(user)) &&
-           (ph_address_changed_hands_us(accounts, user) > at_us ||
-            ph_address_changed_hands_us(accounts, address) > at_us ||
-            ph_address_changed_hands_us(accounts, base) > at_us);
+        ph_policy_base_address(name, options->subaddress_separator, &delivery->arena);
+    return ph_domain_tenure_excludes(options->accounts, name, is_user(delivery, name), at_us) &&
+           ph_domain_tenure_excludes(options->accounts, base, is_user(delivery, base), at_us);
 }
 
-/* An alias or a group has no identity, so it is followed with its domain. PH_ENOTFOUND: that has changed hands since AT_US. */
-static int follow_tenure(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
+/* Replaces *ADDRESS, which MESSAGE has with HOLDER, with the present one. Returns why it leads nowhere, or NULL. */
+static const char *follow(struct ph_delivery *delivery, const struct ph_queue_message *message,
+                          struct ph_id holder, struct ph_bytes *address)
 {
+    static const char changed_hands[] = "the domain has changed hands since the message was queued";
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_arena *arena = &delivery->arena;
-    struct ph_bytes name;
-    if (ph_srs_is_address(*address) || ph_address_canonical(*address, arena, &name, NULL) != PH_OK ||
-        ph_domain_tenure_start_us(options->accounts, ph_domain_of(name)) <= at_us) {
-        return PH_OK;
+    const struct ph_bytes queued = *address;
+    const struct ph_holder_path path =
+        ph_holder_path(options->accounts, options->subaddress_separator, queued, arena);
+    if (path.count == 0 || ph_srs_is_address(queued)) {
+        return NULL;
     }
-    const struct ph_bytes names[] = {name,
-                                     ph_policy_base_address(name, options->subaddress_separator, arena)};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        const bool is_user = ph_user_check(options->accounts, names[i], NULL) != PH_ENOTFOUND;
-        if (!ph_domain_tenure_excludes(options->accounts, names[i], is_user, at_us)) {
-            return PH_OK;
-        }
-    }
+    const struct ph_bytes name = path.list[0];
     const struct ph_bytes domain = ph_domain_of(name);
-    const struct ph_bytes present =
-        ph_domain_follow(ph_accounts_states(options->accounts), domain, at_us, arena);
-    if (present.len == 0) {
-        return PH_ENOTFOUND;
+    const bool has_new_tenure = ph_domain_tenure_start_us(options->accounts, domain) > message->queued_us;
+    (void)is_user(delivery, path.list[path.count - 1]); /* applies a change in the directory */
+    holder = ph_id_is_set(holder) ? holder : ph_holder_first(options->accounts, &path);
+    if (!ph_holder_follow(options->accounts, &path, holder, message->queued_us, address)) {
+        return has_new_tenure ? changed_hands : "the user, alias or group who had this address was removed";
     }
-    *address = ph_address_join(ph_bytes_first(name, name.len - domain.len - 1), present, arena);
-    return PH_OK;
+    const bool has_moved = !ph_bytes_eq(*address, queued);
+    if (!has_new_tenure ||
+        (has_moved ? is_user(delivery, *address) : !is_of_next_tenure(delivery, name, message->queued_us))) {
+        return NULL;
+    }
+    /* Any other address belongs to its domain. */
+    const struct ph_bytes present =
+        ph_domain_follow(ph_accounts_states(options->accounts), domain, message->queued_us, arena);
+    if (present.len > 0 && !has_moved) {
+        *address = ph_address_join(ph_bytes_first(name, name.len - domain.len - 1), present, arena);
+    }
+    return present.len > 0 ? NULL : changed_hands;
 }
 
-/* A domain that was removed since AT_US may have moved to another host. If it was renamed first, the mail is still this site's. */
-static void follow_removed_domain(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
+/* A domain that was removed since may have moved to another host. If it was renamed first, the mail is still this site's. */
+static struct ph_bytes follow_outside(struct ph_delivery *delivery, const struct ph_queue_message *message,
+                                      struct ph_id holder, struct ph_bytes address)
 {
-    struct ph_accounts *accounts = delivery->shared->options.accounts;
-    struct ph_bytes name;
-    if (ph_address_canonical(*address, &delivery->arena, &name, NULL) != PH_OK ||
-        ph_domain_tenure_start_us(accounts, ph_domain_of(name)) <= at_us) {
-        return;
-    }
-    struct ph_bytes present = name;
-    if (ph_delivery_follow_address(delivery, at_us, &present) == PH_OK &&
-        (!ph_bytes_eq(present, name) || follow_tenure(delivery, at_us, &present) == PH_OK)) {
-        *address = ph_bytes_eq(present, name) ? *address : present;
-    }
+    struct ph_bytes domain;
+    struct ph_bytes present = address;
+    return ph_domain_canonical(ph_domain_of(address), &delivery->arena, &domain, NULL) == PH_OK &&
+                   ph_domain_tenure_start_us(delivery->shared->options.accounts, domain) >
+                       message->queued_us &&
+                   follow(delivery, message, holder, &present) == NULL
+               ? present
+               : address;
 }
 
 int ph_delivery_add_queued_recipient(struct ph_delivery *delivery, const struct ph_queue_message *message,
-                                     const char *address, unsigned *out_index, struct ph_error *err)
+                                     const struct ph_queue_recipient *recipient, unsigned *out_index,
+                                     struct ph_error *err)
 {
-    struct ph_bytes present = ph_bytes_str(address);
-    const char *reason = NULL;
-    if (ph_deliveries_check_local(delivery->shared, address, err) == PH_OK) {
-        uint64_t alias_removed_us = 0;
-        PH_TRY(ph_delivery_find_alias_removal(delivery, present, &alias_removed_us, err));
-        if (follow_tenure(delivery, message->queued_us, &present) != PH_OK) {
-            reason = "the domain has changed hands since the message was queued";
-        } else if (alias_removed_us > message->queued_us ||
-                   ph_delivery_follow_address(delivery, message->queued_us, &present) != PH_OK) {
-            reason = "the user who had this address was removed";
-        } else if (message->origin.entry == PH_ENTRY_JOURNAL &&
-                   ph_address_changed_hands_us(delivery->shared->options.accounts, present) >
-                       message->queued_us) {
-            reason = "the journal's address has changed hands since the copy was queued";
-        }
-    } else {
-        follow_removed_domain(delivery, message->queued_us, &present);
+    struct ph_bytes present = ph_bytes_str(recipient->address);
+    const int is_local = ph_deliveries_check_local(delivery->shared, recipient->address, err);
+    if (is_local == PH_ENOTFOUND) {
+        return ph_delivery_add_address(
+            delivery, follow_outside(delivery, message, recipient->holder, present), true, out_index, err);
+    }
+    PH_TRY(is_local);
+    const char *reason = follow(delivery, message, recipient->holder, &present);
+    if (reason == NULL && message->origin.entry == PH_ENTRY_JOURNAL &&
+        ph_address_changed_hands_us(delivery->shared->options.accounts, present) > message->queued_us) {
+        reason = "the journal's address has changed hands since the copy was queued";
     }
     if (reason == NULL) {
         return ph_delivery_add_address(delivery, present, true, out_index, err);
     }
-    ph_outcome_refuse(delivery, present, PH_BYTES(""), reason);
+    ph_outcome_refuse(delivery, present, PH_NO_ID, reason);
     return ph_fail(err, PH_ENOTFOUND, "%s", reason);
+}
+
+/* Reports whether USER has sent MESSAGE as a local address that another customer has now. */
+static bool has_lost_sender(struct ph_delivery *delivery, const struct ph_queue_message *message,
+                            struct ph_id user)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_bytes sender = ph_bytes_str(message->sender);
+    (void)follow(delivery, message, message->sender_holder, &sender);
+    return ph_address_canonical(sender, &delivery->arena, &sender, NULL) == PH_OK &&
+           ph_holder_has_parted(options->accounts, options->subaddress_separator, user, sender,
+                                message->queued_us);
 }
 
 int ph_delivery_add_queued_sender(struct ph_delivery *delivery, const struct ph_queue_message *message,
                                   unsigned *out_index, struct ph_error *err)
 {
-    struct ph_bytes user;
-    if (!ph_queued_user(delivery->shared->options.accounts, message, &delivery->arena, &user) &&
-        !ph_srs_is_address(ph_bytes_str(message->sender)) &&
-        ph_deliveries_check_local(delivery->shared, message->sender, err) != PH_ENOTFOUND) {
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
+    struct ph_id user;
+    const bool exists = ph_queued_user(accounts, message, &user);
+    const struct ph_bytes name = exists ? ph_user_name(accounts, user) : PH_BYTES("");
+    const int is_local = ph_srs_is_address(ph_bytes_str(message->sender))
+                             ? PH_ENOTFOUND
+                             : ph_deliveries_check_local(delivery->shared, message->sender, err);
+    if (!exists && is_local != PH_ENOTFOUND) {
         return ph_fail(err, PH_ENOTFOUND, "the user who sent the message was removed");
     }
-    struct ph_bytes sender = {0};
-    if (ph_domain_of(user).len > 0 && !ph_srs_is_address(ph_bytes_str(message->sender)) &&
-        ph_address_canonical(ph_bytes_str(message->sender), &delivery->arena, &sender, NULL) == PH_OK &&
-        ph_delivery_follow_address(delivery, message->queued_us, &sender) == PH_OK &&
-        ph_delivery_has_parted(delivery, user, sender, message->queued_us) &&
-        ph_deliveries_check_local(delivery->shared, message->sender, err) == PH_OK) {
-        return ph_delivery_add_recipient(delivery, user, out_index,
-                                         err); /* they sent as an address that another customer has now */
+    if (ph_domain_of(name).len > 0 && is_local == PH_OK && has_lost_sender(delivery, message, user)) {
+        return ph_delivery_add_recipient(delivery, name, out_index, err);
     }
-    int result = ph_delivery_add_queued_recipient(delivery, message, message->sender, out_index, err);
-    if (result == PH_ENOTFOUND && ph_domain_of(user).len > 0 &&
-        ph_name_held_since_us(delivery->shared->options.accounts, ph_term_domain(user)) >
-            message->queued_us) {
-        result = ph_delivery_add_recipient(delivery, user, out_index,
+    const struct ph_queue_recipient sender = {.address = message->sender, .holder = message->sender_holder};
+    int result = ph_delivery_add_queued_recipient(delivery, message, &sender, out_index, err);
+    if (result == PH_ENOTFOUND && ph_domain_of(name).len > 0 &&
+        ph_domain_tenure_start_us(accounts, ph_domain_of(name)) > message->queued_us) {
+        result = ph_delivery_add_recipient(delivery, name, out_index,
                                            err); /* the account has moved with its domain */
     }
     /* A system account without an alias gets its mail where root does. */

@@ -41,9 +41,9 @@ struct edge {
 struct item {
     struct ph_map_node node;
     struct item *next;
-    struct ph_bytes address;
-    struct ph_bytes user;   /* whose address it is; else empty */
-    struct item *forwarder; /* the nearest one on the first way here; NULL: some way has no forward */
+    struct ph_bytes address; /* in the set of users, the text of the id */
+    struct ph_id user;       /* whose address it is; else not set */
+    struct item *forwarder;  /* the nearest one on the first way here; NULL: some way has no forward */
     bool has_other_forwarder;
     struct edge *sources;
     unsigned source_count;
@@ -84,7 +84,7 @@ struct expansion {
     /* Of the address at hand. */
     struct item *current;
     struct ph_bytes local;
-    struct ph_bytes user; /* whose forwards are read; empty while aliases are */
+    struct ph_id user; /* whose forwards are read; not set while aliases are */
     unsigned mappings;
     bool is_in_directory; /* while its members are added */
 };
@@ -133,21 +133,21 @@ static void allow_catch_all(struct expansion *x, struct ph_bytes address)
     }
 }
 
-static bool is_closed(const struct expansion *x, struct ph_bytes user)
+static bool is_closed(const struct expansion *x, struct ph_id user)
 {
     return !x->includes_closed &&
-           ph_account_state_get(ph_accounts_states(x->accounts), PH_ACCOUNT_CLOSED, user, NULL, NULL);
+           ph_account_state_get(ph_accounts_states(x->accounts), PH_ACCOUNT_CLOSED, user.text, NULL, NULL);
 }
 
 static bool can_keep(const struct expansion *x, const struct item *item)
 {
-    return item != NULL && item->user.len > 0 && !is_closed(x, item->user);
+    return item != NULL && ph_id_is_set(item->user) && !is_closed(x, item->user);
 }
 
 /* If several users forward to one alias, no single one can keep the mail instead, so it counts as the alias's. */
 static const struct item *forwarder_by(const struct item *source)
 {
-    return source->user.len > 0 ? source : source->has_other_forwarder ? NULL : source->forwarder;
+    return ph_id_is_set(source->user) ? source : source->has_other_forwarder ? NULL : source->forwarder;
 }
 
 /* Notes that the address at hand leads to ADDRESS, if that is another customer's. Returns true if the gate makes it an outside target. */
@@ -161,14 +161,14 @@ static bool cross(struct expansion *x, struct ph_bytes address, bool is_forward)
     address = ph_arena_bytes(x->arena, address);
     if (x->gate.is_stopped == NULL || !x->gate.is_stopped(x->gate.ctx, from->address, address)) {
         const struct ph_crossing crossing = {
-            {address, can_keep(x, forwarder) ? forwarder->user : PH_BYTES(""), .source = from->address}};
+            {address, can_keep(x, forwarder) ? forwarder->user : PH_NO_ID, .source = from->address}};
         *x->last_crossing = ph_arena_copy(x->arena, &crossing, sizeof crossing);
         x->last_crossing = &(*x->last_crossing)->next;
         return false;
     }
     const struct item stopped = {
         .address = address,
-        .forwarder = x->user.len > 0 ? from : from->forwarder,
+        .forwarder = ph_id_is_set(x->user) ? from : from->forwarder,
         .sources = ph_arena_copy(x->arena, &(struct edge){from, NULL, is_forward}, sizeof(struct edge)),
         .source_count = 1,
         .is_outside = true,
@@ -183,9 +183,10 @@ static bool cross(struct expansion *x, struct ph_bytes address, bool is_forward)
 static int push(struct expansion *x, struct ph_bytes address, bool has_given_local_part,
                 bool is_foreign_catch_all)
 {
-    struct item *forwarder = x->user.len > 0 ? x->current : x->current->forwarder;
+    struct item *forwarder = ph_id_is_set(x->user) ? x->current : x->current->forwarder;
     const bool needs_foreign_catch_all = is_foreign_catch_all || x->current->needs_foreign_catch_all;
-    const bool is_forward = x->user.len > 0 || (has_given_local_part && x->current->is_only_forwarded_to);
+    const bool is_forward =
+        ph_id_is_set(x->user) || (has_given_local_part && x->current->is_only_forwarded_to);
     if (x->passed == NULL || x->passed->address.ptr != x->current->address.ptr) {
         const struct ph_passed_address passed = {x->current->address, x->current->user, x->passed};
         x->passed = ph_arena_copy(x->arena, &passed, sizeof passed);
@@ -218,11 +219,11 @@ static int push(struct expansion *x, struct ph_bytes address, bool has_given_loc
     return PH_OK;
 }
 
-static int deliver_to(struct expansion *x, struct ph_bytes user)
+static int deliver_to(struct expansion *x, struct ph_id user)
 {
     if (!is_closed(x, user)) {
         x->current->is_live = true;
-        (void)add_once(x, &x->users, &x->last_found, user);
+        (void)add_once(x, &x->users, &x->last_found, user.text);
     }
     return PH_OK;
 }
@@ -241,9 +242,14 @@ static int send_on(struct expansion *x, bool is_routed)
     return PH_OK;
 }
 
-/* SUBJECT is an address or a domain term. */
-static bool has_route(const struct expansion *x, struct ph_bytes subject)
+/* NAME is an address or a domain term. */
+static bool has_route(const struct expansion *x, struct ph_bytes name)
 {
+    if (!ph_rules_exist(x->accounts, PH_RULE_ROUTE)) {
+        return false;
+    }
+    const struct ph_bytes subject =
+        ph_bytes_starts(name, PH_BYTES("@")) ? name : ph_term_holder(ph_user_id(x->accounts, name), x->arena);
     return ph_rule_get(x->accounts, PH_RULE_ROUTE, subject, PH_BYTES(""), x->arena).len > 0;
 }
 
@@ -256,15 +262,17 @@ static int check_poster(struct expansion *x, struct ph_bytes address)
     return result;
 }
 
-static bool is_blocked(const struct expansion *x, struct ph_bytes user)
+static bool is_blocked(const struct expansion *x, struct ph_id user)
 {
     return x->gate.is_blocked != NULL && x->gate.is_blocked(x->gate.ctx, user);
 }
 
-static int push_user(struct ph_bytes user, void *ctx)
+static int push_user(struct ph_id user, void *ctx)
 {
     struct expansion *x = ctx;
-    return ph_domain_group_includes(x->accounts, user) ? push(x, user, false, false) : PH_OK;
+    return ph_domain_group_includes(x->accounts, user)
+               ? push(x, ph_user_name(x->accounts, user), false, false)
+               : PH_OK;
 }
 
 static int take_mapping(const struct ph_mapping *mapping, void *ctx)
@@ -272,7 +280,7 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
     struct expansion *x = ctx;
     bool is_forward = mapping->type == PH_MAPPING_FORWARD;
     const bool is_catch_all = mapping->source.ptr[0] == '@' && mapping->target.ptr[0] != '@';
-    if (is_forward != (x->user.len > 0) ||
+    if (is_forward != (ph_id_is_set(x->user)) ||
         (is_catch_all && (x->skips_catch_all || x->current->is_only_forwarded_to))) {
         return PH_OK;
     }
@@ -286,7 +294,7 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
     if (ph_mapping_follows_domain(mapping)) {
         return ph_user_list(x->accounts, ph_bytes_from(mapping->target, 1), push_user, x, x->err);
     }
-    if (is_forward && ph_bytes_eq(mapping->target, x->user)) {
+    if (is_forward && ph_bytes_eq(mapping->target, mapping->source)) {
         return deliver_to(x, x->user);
     }
     const bool is_foreign_catch_all = mapping->source.ptr[0] == '@' &&
@@ -301,8 +309,8 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
                       true, false);
 }
 
-/* Follows the forwards of USER, or with an empty USER the aliases of SOURCE. */
-static int follow(struct expansion *x, struct ph_bytes source, struct ph_bytes user)
+/* Follows the forwards of USER, or if that is not set, the aliases of SOURCE. */
+static int follow(struct expansion *x, struct ph_bytes source, struct ph_id user)
 {
     x->user = user;
     x->mappings = 0;
@@ -334,7 +342,7 @@ static int follow_directory(struct expansion *x, struct ph_bytes address)
     struct ph_bytes rows = {0};
     struct ph_bytes names = {0};
     struct ph_bytes target;
-    x->user = (struct ph_bytes){0};
+    x->user = PH_NO_ID;
     int result = ph_directory_group(x->accounts, address, x->arena, &rows, &names, x->err);
     if (result != PH_OK || rows.len == 0) {
         return result == PH_OK ? PH_ENOTFOUND : result;
@@ -358,7 +366,7 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     if (ph_address_split(address, &local, &domain) && local.len > PH_ADDRESS_LOCAL_MAX) {
         return PH_ENOTFOUND;
     }
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_address_respell(x->accounts, &address, x->arena, x->err);
     result = result == PH_OK ? check_poster(x, address) : result;
     if (result != PH_OK) {
@@ -371,15 +379,16 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     if (result == PH_OK) {
         x->current->user = user;
         x->mappings = 0;
-        result = x->is_for_sender || is_blocked(x, user) ? PH_OK : follow(x, address, address);
+        result = x->is_for_sender || is_blocked(x, user) ? PH_OK : follow(x, address, user);
         return result == PH_OK && x->mappings == 0 ? deliver_to(x, user) : result;
     }
     if (result == PH_ENOTFOUND) {
-        result = follow(x, address, (struct ph_bytes){0});
+        result = follow(x, address, PH_NO_ID);
         result = result == PH_OK && x->mappings == 0 ? follow_directory(x, address) : result;
     }
     if (result == PH_ENOTFOUND && !x->is_for_sender && ph_directory_client(x->accounts) != NULL) {
-        result = follow(x, address, address); /* the forwards of an account whose entry is gone */
+        /* The forwards of an account whose entry is gone. */
+        result = follow(x, address, ph_user_id(x->accounts, address));
         result = result == PH_OK && x->mappings == 0 ? PH_ENOTFOUND : result;
     }
     return result;
@@ -408,7 +417,7 @@ static int resolve(struct expansion *x, struct item *item)
         struct ph_bytes catch_all = ph_bytes_from(address, local.len);
         x->local = local;
         item->has_skipped_catch_all = item->is_only_forwarded_to;
-        result = follow(x, catch_all, (struct ph_bytes){0});
+        result = follow(x, catch_all, PH_NO_ID);
         if (result == PH_OK && x->mappings == 0) {
             result = PH_ENOTFOUND;
         }
@@ -420,7 +429,7 @@ static void add_outside(const struct expansion *x, const struct item *item, cons
                         const struct item *source, struct ph_targets *targets)
 {
     targets->outside[targets->outside_count++] = (struct ph_outside_target){
-        item->address, can_keep(x, forwarder) ? forwarder->user : PH_BYTES(""), item->is_routed,
+        item->address, can_keep(x, forwarder) ? forwarder->user : PH_NO_ID, item->is_routed,
         source == x->first ? targets->address : source->address, item->is_stopped};
 }
 
@@ -429,7 +438,7 @@ static void fill_targets(const struct expansion *x, struct ph_targets *out_targe
     out_targets->list = ph_arena_alloc(x->arena, x->users.count * sizeof out_targets->list[0]);
     for (const struct item *item = x->found; item != NULL; item = item->next) {
         out_targets->list[out_targets->count++] =
-            (struct ph_target){.user = item->address, .mailbox = PH_BYTES("INBOX")};
+            (struct ph_target){.user = ph_id_stored(item->address), .mailbox = PH_BYTES("INBOX")};
     }
     if (x->outside_count == 0) {
         return;
@@ -452,21 +461,21 @@ static void fill_targets(const struct expansion *x, struct ph_targets *out_targe
 
 /* A catch-all gives the right to send only in its domain and that domain's aliases. Elsewhere its user still counts as a
  * second recipient. */
-static struct ph_bytes find_owner(const struct expansion *x)
+static struct ph_id find_owner(const struct expansion *x)
 {
-    struct ph_bytes owner = {0};
+    struct ph_id owner = PH_NO_ID;
     bool has_right = !x->is_for_sender;
     for (const struct item *item = x->first; item != NULL; item = item->next) {
-        if (item->forwarder != NULL || (item->user.len == 0 && !item->is_outside)) {
+        if (item->forwarder != NULL || (!ph_id_is_set(item->user) && !item->is_outside)) {
             continue;
         }
-        if (item->user.len == 0 || (owner.len > 0 && !ph_bytes_eq(owner, item->user))) {
-            return (struct ph_bytes){0};
+        if (!ph_id_is_set(item->user) || (ph_id_is_set(owner) && !ph_id_eq(owner, item->user))) {
+            return PH_NO_ID;
         }
         owner = item->user;
         has_right = has_right || !item->needs_foreign_catch_all;
     }
-    return has_right ? owner : (struct ph_bytes){0};
+    return has_right ? owner : PH_NO_ID;
 }
 
 /* Delivers to each user at whom the way enters a part that leads nowhere. */
@@ -491,7 +500,7 @@ static void keep_stranded_mail(struct expansion *x)
     for (struct item *item = x->first; item != NULL; item = item->next) {
         if (!item->is_live && can_keep(x, item) &&
             (!can_keep(x, item->forwarder) || item->forwarder->is_live)) {
-            (void)add_once(x, &x->users, &x->last_found, item->user);
+            (void)add_once(x, &x->users, &x->last_found, item->user.text);
         }
     }
 }
@@ -523,7 +532,7 @@ static int resolve_target(struct expansion *x, struct item *item)
         return found == PH_ENOTFOUND ? result : found;
     }
     PH_TRY(ph_address_canonical(postmaster, x->arena, &postmaster, x->err));
-    x->user = (struct ph_bytes){0};
+    x->user = PH_NO_ID;
     item->is_caught = is_missing;
     return push(x, postmaster, false, false);
 }
@@ -560,19 +569,19 @@ static int add_james_targets(struct expansion *x, const struct ph_james_target *
     for (; result == PH_OK && target != NULL; target = target->next) {
         x->current = root;
         x->user = root->user;
-        if (!target->has_given_local_part && cross(x, target->address, root->user.len > 0)) {
+        if (!target->has_given_local_part && cross(x, target->address, ph_id_is_set(root->user))) {
             continue;
         }
         struct item *item = add_once(x, &x->seen, &x->last, target->address);
         x->current = item == NULL ? root : item;
         if (item != NULL) {
             item->has_given_local_part = target->has_given_local_part;
-            item->forwarder = root->user.len > 0 ? root : NULL;
+            item->forwarder = ph_id_is_set(root->user) ? root : NULL;
         }
         if (target->is_outside || has_route(x, target->address)) {
             result = item == NULL ? PH_OK : send_on(x, !target->is_outside);
         } else {
-            struct ph_bytes user;
+            struct ph_id user;
             result = ph_user_of_address(x->accounts, target->address, &user, x->err);
             if (result == PH_OK && item != NULL) {
                 item->user = user;
@@ -590,7 +599,7 @@ static int follow_james_rules(struct expansion *x)
     const struct ph_bytes base = ph_policy_base_address(address, x->separator, x->arena);
     const struct ph_bytes domain = ph_term_domain(address);
     struct ph_james_target *target = NULL;
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_domain_check(x->accounts, ph_bytes_from(domain, 1), x->err);
     if (result != PH_OK) {
         return result == PH_ENOTFOUND ? PH_EDENIED : result;
@@ -654,7 +663,7 @@ static int expand_once(struct expansion *x, struct ph_bytes address, struct ph_t
     return PH_OK;
 }
 
-/* A lookup in the directory can rename an account and rewrite the mappings that were already read. */
+/* A lookup in the directory or another command can rename an account whose old address was already read. */
 static int expand(const struct expansion *start, struct ph_bytes address, struct ph_targets *out_targets)
 {
     enum { PASSES_MAX = 3 };
@@ -747,8 +756,8 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
                                    arena, out_targets, err);
 }
 
-struct ph_bytes ph_recipient_owner(struct ph_accounts *accounts, char subaddress_separator,
-                                   struct ph_bytes address, struct ph_arena *arena)
+struct ph_id ph_recipient_owner(struct ph_accounts *accounts, char subaddress_separator,
+                                struct ph_bytes address, struct ph_arena *arena)
 {
     const struct expansion x = {.accounts = accounts,
                                 .arena = arena,
@@ -758,7 +767,7 @@ struct ph_bytes ph_recipient_owner(struct ph_accounts *accounts, char subaddress
                                 .is_for_sender = true,
                                 .includes_closed = true};
     struct ph_targets targets;
-    return expand(&x, address, &targets) == PH_OK ? targets.owner : PH_BYTES("");
+    return expand(&x, address, &targets) == PH_OK ? targets.owner : PH_NO_ID;
 }
 
 int ph_recipient_expand_sender(struct ph_accounts *accounts, char subaddress_separator,

@@ -5,19 +5,19 @@
 #ifndef PH_DELIVERY_RECIPIENT_H
 #define PH_DELIVERY_RECIPIENT_H
 
-#include "account/accounts.h"
+#include "account/ids.h"
 
 /* A mailbox to deliver to. */
 struct ph_target {
-    struct ph_bytes user;    /* canonical */
+    struct ph_id user;
     struct ph_bytes mailbox; /* "INBOX" */
 };
 
 /* An address that is reached through the queue: a target whose domain is not local, or a local address with a route. */
 struct ph_outside_target {
     struct ph_bytes address;
-    struct ph_bytes
-        forwarder; /* the user whose forward leads there, and who could keep the mail; else empty */
+    struct ph_id
+        forwarder; /* the user whose forward leads there, and who could keep the mail; else not set */
     bool is_routed;
     struct ph_bytes source; /* the local address whose mapping names it; canonical */
     bool is_stopped;        /* it is another customer's, and the gate has stopped it */
@@ -26,7 +26,7 @@ struct ph_outside_target {
 /* An alias, a group, or the address of a user who forwards. */
 struct ph_passed_address {
     struct ph_bytes address;
-    struct ph_bytes user; /* whose address it is; else empty */
+    struct ph_id user; /* whose address it is; else not set */
     struct ph_passed_address *next;
 };
 
@@ -42,7 +42,7 @@ struct ph_targets {
     struct ph_outside_target *outside; /* an address is repeated, in a row, for each further forwarder */
     unsigned outside_count;
     struct ph_bytes address;    /* that was expanded, canonical */
-    struct ph_bytes owner;      /* the only user to whom it leads before any forward; else empty */
+    struct ph_id owner;         /* the only user to whom it leads before any forward; else not set */
     struct ph_bytes restricted; /* a group that was left out because of its posters; the rest may be empty */
     bool is_discarded;          /* it leads only to PH_MAPPING_DISCARD */
     struct ph_passed_address *passed; /* the addresses whose mappings were followed */
@@ -54,7 +54,7 @@ struct ph_expansion_gate {
     /* Returns PH_EDENIED if the message may not be posted to the canonical ADDRESS. */
     int (*check_poster)(void *ctx, struct ph_bytes address, struct ph_error *err);
     /* Reports whether USER blocks the message. Such a user is a target, and their forwards are not followed. */
-    bool (*is_blocked)(void *ctx, struct ph_bytes user);
+    bool (*is_blocked)(void *ctx, struct ph_id user);
     void *ctx;
     /* Reports whether the crossing from SOURCE to ADDRESS is to be an outside target instead. May be NULL. */
     bool (*is_stopped)(void *ctx, struct ph_bytes source, struct ph_bytes address);
@@ -80,8 +80,8 @@ int ph_recipient_expand_sender(struct ph_accounts *accounts, char subaddress_sep
                                struct ph_bytes address, struct ph_arena *arena,
                                struct ph_targets *out_targets, struct ph_error *err) PH_MUST_USE;
 /* Returns the only user to whom ADDRESS leads without a forward or a catch-all, even one who has left. Else returns nothing. */
-struct ph_bytes ph_recipient_owner(struct ph_accounts *accounts, char subaddress_separator,
-                                   struct ph_bytes address, struct ph_arena *arena);
+struct ph_id ph_recipient_owner(struct ph_accounts *accounts, char subaddress_separator,
+                                struct ph_bytes address, struct ph_arena *arena);
 
 /* Reports whether the next server, which may trust us, could take the local part of ADDRESS for a source route. */
 bool ph_recipient_has_source_route(struct ph_bytes address);

@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include "account/listing.h"
+#include "account/mapping/holders.h"
 #include "auth/password/user_password.h"
 #include "store/account/mapping.h"
 #include "store/account/user.h"
@@ -41,7 +43,8 @@ static int set_up(void **state)
                                           .clock = &ph_clock_system,
                                           .rand = &ph_rand_system,
                                           .argon2_memory_kib = 64,
-                                          .argon2_passes = 1};
+                                          .argon2_passes = 1,
+                                          .subaddress_separator = '+'};
     assert_int_equal(ph_accounts_new(&options, &accounts, &f.err), PH_OK);
     add_domain("example.org");
     add_user("alice@example.org");
@@ -60,8 +63,8 @@ static int tear_down(void **state)
 
 static int by_user(const void *a, const void *b)
 {
-    struct ph_bytes x = ((const struct ph_target *)a)->user;
-    struct ph_bytes y = ((const struct ph_target *)b)->user;
+    struct ph_bytes x = ((const struct ph_target *)a)->user.text;
+    struct ph_bytes y = ((const struct ph_target *)b)->user.text;
     int order = memcmp(x.ptr, y.ptr, x.len < y.len ? x.len : y.len);
     return order != 0 ? order : (x.len > y.len) - (x.len < y.len);
 }
@@ -81,7 +84,8 @@ static void assert_users(const char *address, const char *want)
     qsort(targets.list, targets.count, sizeof targets.list[0], by_user);
     struct ph_buf text = PH_BUF(10000);
     for (unsigned i = 0; i < targets.count; i++) {
-        ph_buf_bytes(&text, ph_bytes_first(targets.list[i].user, ph_bytes_find(targets.list[i].user, '@')));
+        const struct ph_bytes name = ph_user_name(accounts, targets.list[i].user);
+        ph_buf_bytes(&text, ph_bytes_first(name, ph_bytes_find(name, '@')));
         ph_buf_byte(&text, ' ');
         assert_true(ph_bytes_eq(targets.list[i].mailbox, PH_BYTES("INBOX")));
     }
@@ -212,20 +216,113 @@ static void loops_are_passed_over(void **state)
     assert_users("alice@example.org", "alice ");
 }
 
-static void targets_in_a_removed_domain_are_outside(void **state)
+static struct ph_id id_of(const char *address)
+{
+    return ph_user_id(accounts, ph_bytes_str(address));
+}
+
+static void rename_to(const char *from, const char *to, bool keeps_old_address)
+{
+    assert_int_equal(ph_mappings_rename(accounts, id_of(from), ph_bytes_str(to), keeps_old_address, &f.err),
+                     PH_OK);
+}
+
+static void remove_mapping(enum ph_mapping_type type, const char *source, const char *target)
+{
+    const struct ph_mapping mapping = {ph_bytes_str(source), ph_bytes_str(target), type};
+    assert_int_equal(ph_mapping_remove(accounts, &mapping, &f.err), PH_OK);
+}
+
+static void targets_in_a_removed_domain_end(void **state)
 {
     (void)state;
     add_domain("example.net");
+    add(PH_MAPPING_ALIAS, "x@example.net", "alice@example.org");
     add(PH_MAPPING_GROUP, "all@example.org", "x@example.net");
     add(PH_MAPPING_GROUP, "all@example.org", "bob@example.org");
-    add(PH_MAPPING_GROUP, "away@example.org", "x@example.net");
+    add(PH_MAPPING_GROUP, "away@example.org", "y@example.net");
+    const struct ph_id away = id_of("away@example.org");
+    assert_int_equal(ph_domain_remove(accounts, PH_BYTES("example.net"), &f.err), PH_OK);
+    struct ph_targets targets;
+    assert_int_equal(expand("all@example.org", &targets), PH_OK);
+    assert_int_equal(targets.count, 1);
+    assert_int_equal(targets.outside_count, 0);
+    assert_fails("away@example.org", PH_ENOTFOUND);
+    assert_false(ph_user_is_current(accounts, away));
+}
+
+static void a_renamed_group_outlasts_its_first_domain(void **state)
+{
+    (void)state;
+    add_domain("example.net");
+    add(PH_MAPPING_GROUP, "all@example.net", "bob@example.org");
+    add(PH_MAPPING_ALIAS, "info@example.org", "all@example.net");
+    rename_to("all@example.net", "all@example.org", true);
+    assert_users("all@example.net", "bob ");
     assert_int_equal(ph_domain_remove(accounts, PH_BYTES("example.net"), &f.err), PH_OK);
     assert_users("all@example.org", "bob ");
-    struct ph_targets targets;
-    assert_int_equal(expand("away@example.org", &targets), PH_OK);
-    assert_int_equal(targets.count, 0);
-    assert_int_equal(targets.outside_count, 1);
-    assert_true(ph_bytes_eq(targets.outside[0].address, PH_BYTES("x@example.net")));
+    assert_users("info@example.org", "bob ");
+}
+
+static void mappings_follow_a_rename_and_not_the_address(void **state)
+{
+    (void)state;
+    add_domain("example.net");
+    add(PH_MAPPING_ALIAS, "@example.net", "@example.org");
+    add(PH_MAPPING_ALIAS, "plain@example.org", "alice@example.org");
+    add(PH_MAPPING_ALIAS, "tagged@example.org", "alice+x@example.org");
+    add(PH_MAPPING_ALIAS, "abroad@example.org", "alice@example.net");
+    rename_to("alice@example.org", "ally@example.org", false);
+    add_user("alice@example.org");
+    assert_users("plain@example.org", "ally ");
+    assert_users("tagged@example.org", "ally ");
+    assert_users("abroad@example.org", "ally ");
+    assert_users("alice@example.org", "alice ");
+    remove_mapping(PH_MAPPING_ALIAS, "tagged@example.org", "ally+x@example.org");
+    assert_fails("tagged@example.org", PH_ENOTFOUND);
+}
+
+static void a_rename_to_an_alias_keeps_what_led_there(void **state)
+{
+    (void)state;
+    add(PH_MAPPING_ALIAS, "ally@example.org", "alice@example.org");
+    add(PH_MAPPING_GROUP, "all@example.org", "ally@example.org");
+    rename_to("alice@example.org", "ally@example.org", true);
+    assert_users("all@example.org", "ally ");
+    assert_users("alice@example.org", "ally ");
+}
+
+static void an_address_ends_with_its_last_target(void **state)
+{
+    (void)state;
+    add(PH_MAPPING_GROUP, "staff@example.org", "alice@example.org");
+    add(PH_MAPPING_GROUP, "staff@example.org", "bob@example.org");
+    add(PH_MAPPING_ALIAS, "team@example.org", "staff@example.org");
+    const struct ph_id staff = id_of("staff@example.org");
+    const struct ph_id team = id_of("team@example.org");
+    remove_mapping(PH_MAPPING_GROUP, "staff@example.org", "bob@example.org");
+    assert_true(ph_user_is_current(accounts, staff));
+    remove_mapping(PH_MAPPING_GROUP, "staff@example.org", "alice@example.org");
+    assert_false(ph_user_is_current(accounts, staff));
+    assert_false(ph_user_is_current(accounts, team));
+    add(PH_MAPPING_GROUP, "staff@example.org", "carol@example.org");
+    assert_users("staff@example.org", "carol ");
+    assert_fails("team@example.org", PH_ENOTFOUND);
+}
+
+static void nothing_passes_to_the_next_holder_without_a_sweep(void **state)
+{
+    (void)state;
+    add(PH_MAPPING_ALIAS, "alice+bank@example.org", "bob@example.org");
+    add(PH_MAPPING_GROUP, "staff@example.org", "alice@example.org");
+    const struct ph_id staff = id_of("staff@example.org");
+    assert_int_equal(ph_id_end(accounts, id_of("alice@example.org"), &f.err), PH_OK);
+    add_user("alice@example.org");
+    assert_users("alice+bank@example.org", "alice ");
+    assert_fails("staff@example.org", PH_ENOTFOUND);
+    add(PH_MAPPING_GROUP, "staff@example.org", "carol@example.org");
+    assert_false(ph_user_is_current(accounts, staff));
+    assert_users("staff@example.org", "carol ");
 }
 
 static void a_long_chain_of_aliases_is_followed(void **state)
@@ -249,7 +346,7 @@ static void add_full_group(const char *name, bool has_users)
     ph_plan_init(&plan, &f.arena);
     for (int i = 0; i < PH_MAPPING_TARGETS_MAX; i++) {
         const char *member = ph_arena_printf(&f.arena, "%s%d@example.org", name, i);
-        struct ph_user_row user = {.name = ph_bytes_str(member)};
+        struct ph_user_row user = {.id = ph_id_stored(ph_bytes_str(member))};
         struct ph_mapping_row mapping = {ph_bytes_str(name), PH_BYTES("example.org"),
                                          ph_bytes_str(ph_arena_printf(&f.arena, "group:%s", member))};
         if (has_users) {
@@ -280,6 +377,33 @@ static void members_that_do_not_exist_do_not_block_a_group(void **state)
     add(PH_MAPPING_GROUP, "all@example.org", "former@example.org");
     add(PH_MAPPING_GROUP, "all@example.org", "bob@example.org");
     assert_users("all@example.org", "bob ");
+}
+
+static int count_mapping(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)mapping;
+    ++*(unsigned *)ctx;
+    return PH_OK;
+}
+
+static void a_search_by_target_reads_no_other_rows(void **state)
+{
+    (void)state;
+    add(PH_MAPPING_ALIAS, "info@example.org", "bob@example.org");
+    add(PH_MAPPING_GROUP, "all@example.org", "bob+x@example.org");
+    const struct ph_mapping_search search = {.to = PH_BYTES("bob@example.org"), .subaddress_separator = '+'};
+    uint64_t statements[2];
+    for (int round = 0; round < 2; round++) {
+        unsigned count = 0;
+        const uint64_t before = ph_store_fixture_statements(&f);
+        assert_int_equal(ph_mapping_search(accounts, &search, count_mapping, &count, &f.err), PH_OK);
+        statements[round] = ph_store_fixture_statements(&f) - before;
+        assert_int_equal(count, 2);
+        if (round == 0) {
+            add_full_group("staff", false);
+        }
+    }
+    assert_int_equal(statements[1], statements[0]);
 }
 
 static void an_address_needs_a_domain(void **state)
@@ -317,7 +441,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_catch_all_comes_last, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_domain_may_be_another_name_of_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(loops_are_passed_over, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(targets_in_a_removed_domain_are_outside, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(targets_in_a_removed_domain_end, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_renamed_group_outlasts_its_first_domain, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(mappings_follow_a_rename_and_not_the_address, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_rename_to_an_alias_keeps_what_led_there, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_address_ends_with_its_last_target, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nothing_passes_to_the_next_holder_without_a_sweep, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_search_by_target_reads_no_other_rows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_long_chain_of_aliases_is_followed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nested_groups_may_exceed_the_member_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(members_that_do_not_exist_do_not_block_a_group, set_up, tear_down),

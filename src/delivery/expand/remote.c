@@ -323,7 +323,7 @@ void ph_remotes_keep(struct ph_delivery *delivery, const struct ph_resolved *res
     for (unsigned i = 0; i < targets->outside_count; i++) {
         const struct ph_outside_target *target = &targets->outside[i];
         recipient->remotes[i] = (struct ph_remote_link){
-            keep_remote(delivery, target->address), ph_arena_bytes(&delivery->arena, target->forwarder),
+            keep_remote(delivery, target->address), ph_id_copy(&delivery->arena, target->forwarder),
             target->is_routed, ph_arena_bytes(&delivery->arena, target->source)};
         is_forwarded = is_forwarded || !target->is_routed;
     }

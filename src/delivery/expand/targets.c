@@ -4,19 +4,17 @@
 
 #include <stdlib.h>
 
-#include "account/accounts.h"
 #include "base/array.h"
-#include "base/text/idna.h"
 
 enum { CAPACITY_MIN = 16, CAPACITY_KEPT = 128 };
 
 unsigned ph_target_set_add(struct ph_target_set *set, const struct ph_target *target)
 {
-    const uint32_t hash = ph_hash_bytes(target->user);
+    const uint32_t hash = ph_hash_bytes(target->user.text);
     struct ph_hash_probe probe = ph_hash_index_probe(&set->index, hash);
     for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
         const struct ph_target *other = &set->list[*at].target;
-        if (ph_bytes_eq(other->user, target->user) && ph_bytes_eq(other->mailbox, target->mailbox)) {
+        if (ph_id_eq(other->user, target->user) && ph_bytes_eq(other->mailbox, target->mailbox)) {
             return *at;
         }
     }
@@ -28,26 +26,13 @@ unsigned ph_target_set_add(struct ph_target_set *set, const struct ph_target *ta
     return set->count++;
 }
 
-static void mark_loop(struct ph_target_set *set, struct ph_bytes user)
+void ph_target_set_mark_loop(struct ph_target_set *set, struct ph_id user)
 {
-    struct ph_hash_probe probe = ph_hash_index_probe(&set->index, ph_hash_bytes(user));
+    struct ph_hash_probe probe = ph_hash_index_probe(&set->index, ph_hash_bytes(user.text));
     for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
         struct ph_delivery_target *one = &set->list[*at];
-        one->was_delivered = one->was_delivered || ph_bytes_eq(one->target.user, user);
+        one->was_delivered = one->was_delivered || ph_id_eq(one->target.user, user);
     }
-}
-
-void ph_target_set_mark_loop(struct ph_target_set *set, struct ph_bytes user)
-{
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    if (ph_address_split(user, &local, &domain) && ph_idna_has_a_label(domain)) {
-        (void)!ph_address_canonical(user, &arena, &user, NULL);
-    }
-    mark_loop(set, user);
-    ph_arena_fini(&arena);
 }
 
 void ph_target_set_clear(struct ph_target_set *set)

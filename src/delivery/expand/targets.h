@@ -23,8 +23,8 @@ struct ph_delivery_target {
     const char *rejection; /* the reply of a Sieve script or an access list; NULL: none */
     /* It sends or receives a local redirect. A refusal over quota would lose that copy, or repeat it at every retry. */
     bool ignores_quota;
-    uint64_t resolved_at; /* 1 + ph_account_states_mark when a recipient led here; 0: a redirect did */
-    unsigned named_by;    /* 1 + the index of the first recipient that leads here; 0: only a redirect does */
+    bool is_named;     /* a recipient leads here; otherwise only a redirect does */
+    unsigned named_by; /* 1 + the index of the first recipient that leads here; 0: only a redirect does */
     enum ph_target_state state;  /* of the filing */
     struct ph_filing *filing;    /* delivery/filing/filing.h; NULL: one copy in the target's mailbox */
     struct ph_bytes *also_named; /* the addresses of the further recipients that lead here */
@@ -46,7 +46,7 @@ struct ph_target_set {
 /* The index of TARGET, added if it is new. */
 unsigned ph_target_set_add(struct ph_target_set *set, const struct ph_target *target);
 /* Sets was_delivered of every mailbox of USER. */
-void ph_target_set_mark_loop(struct ph_target_set *set, struct ph_bytes user);
+void ph_target_set_mark_loop(struct ph_target_set *set, struct ph_id user);
 /* Empty again, the memory kept if it is not much. */
 void ph_target_set_clear(struct ph_target_set *set);
 void ph_target_set_fini(struct ph_target_set *set);

@@ -10,7 +10,7 @@
 
 static unsigned add(struct ph_target_set *set, const char *user, const char *mailbox)
 {
-    struct ph_target target = {ph_bytes_str(user), ph_bytes_str(mailbox)};
+    struct ph_target target = {ph_id_stored(ph_bytes_str(user)), ph_bytes_str(mailbox)};
     return ph_target_set_add(set, &target);
 }
 
@@ -52,13 +52,13 @@ static void test_loops_are_marked_by_user(void **state)
 {
     (void)state;
     struct ph_target_set set = {0};
-    ph_target_set_mark_loop(&set, PH_BYTES("alice@example.org"));
+    ph_target_set_mark_loop(&set, ph_id_stored(PH_BYTES("alice@example.org")));
     add(&set, "alice@example.org", "INBOX");
     add(&set, "bob@example.org", "INBOX");
     add(&set, "alice@example.org", "lists");
-    ph_target_set_mark_loop(&set, PH_BYTES("alice@example.org"));
-    ph_target_set_mark_loop(&set, PH_BYTES("carol@example.org"));
-    ph_target_set_mark_loop(&set, PH_BYTES(""));
+    ph_target_set_mark_loop(&set, ph_id_stored(PH_BYTES("alice@example.org")));
+    ph_target_set_mark_loop(&set, ph_id_stored(PH_BYTES("carol@example.org")));
+    ph_target_set_mark_loop(&set, ph_id_stored(PH_BYTES("")));
     assert_true(set.list[0].was_delivered);
     assert_false(set.list[1].was_delivered);
     assert_true(set.list[2].was_delivered);

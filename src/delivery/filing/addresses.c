@@ -56,9 +56,9 @@ struct ph_bytes ph_filing_named_as(const struct ph_delivery *delivery,
     return target->named_by == 0 ? PH_BYTES("") : delivery->recipients[target->named_by - 1].address;
 }
 
-static bool is_own_address(const struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
+static bool is_own_address(const struct ph_delivery *delivery, struct ph_id user, struct ph_bytes address)
 {
-    if (ph_address_eq(address, user)) {
+    if (ph_address_eq(address, ph_delivery_name(delivery, user))) {
         return true;
     }
     PH_LOCAL_ARENA(arena);
@@ -71,7 +71,7 @@ size_t ph_filing_put_trace(struct ph_buf *out, const struct ph_delivery *deliver
 {
     const struct ph_bytes first = ph_filing_named_as(delivery, target);
     ph_trace_put_return_path(out, delivery->sender);
-    ph_trace_put_delivered_to(out, target->target.user);
+    ph_trace_put_delivered_to(out, ph_delivery_name(delivery, target->target.user));
     const size_t start = out->len;
     if (first.len > 0 &&
         (target->also_named_count > 0 || !is_own_address(delivery, target->target.user, first))) {

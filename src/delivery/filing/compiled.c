@@ -25,7 +25,7 @@ enum { RECENT_MAX = 64, SMALL_SOURCE_BYTES = 4096, SMALL_SCRIPT_BYTES = 128 * 10
 static const char SUFFIX[] = ".sieve";
 
 struct key {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name;
 };
 
@@ -37,6 +37,7 @@ struct entry {
     struct ph_sieve_script *script; /* NULL if the entry has the source */
     char *source;
     size_t source_len;
+    char *references; /* NULL: none */
 };
 
 struct ph_compiled_scripts {
@@ -212,6 +213,7 @@ static void release(void *item)
     free(entry->user);
     free(entry->name);
     free(entry->source);
+    free(entry->references);
     ph_sieve_script_unref(&entry->script);
 }
 
@@ -239,29 +241,38 @@ static bool has_key(const void *item, const void *wanted)
 {
     const struct entry *entry = item;
     const struct key *key = wanted;
-    return ph_bytes_eq(ph_bytes_str(entry->user), key->user) &&
+    return ph_bytes_eq(ph_bytes_str(entry->user), key->user.text) &&
            ph_bytes_eq(ph_bytes_str(entry->name), key->name);
 }
 
 static const struct entry *peek(const struct ph_cache *table, const struct key *key, uint64_t state)
 {
-    const struct entry *entry = ph_cache_peek(table, ph_hash_pair(key->user, key->name), has_key, key);
+    const struct entry *entry = ph_cache_peek(table, ph_hash_pair(key->user.text, key->name), has_key, key);
     return entry != NULL && entry->state == state ? entry : NULL;
 }
 
-/* Returns the compiled script. Otherwise, copies the source to ARENA if it is cached. */
+/* What the store has under a key. */
+struct stored {
+    struct ph_bytes source;
+    struct ph_bytes references;
+};
+
+/* Returns the compiled script. Otherwise, copies the source to ARENA if it is cached. In both cases it copies the references. */
 static struct ph_sieve_script *find(struct ph_compiled_scripts *cache, const struct key *key, uint64_t state,
-                                    struct ph_arena *arena, struct ph_bytes *out_source)
+                                    struct ph_arena *arena, struct stored *out_stored)
 {
     struct ph_sieve_script *script = NULL;
     pthread_mutex_lock(&cache->lock);
     if (cache->has_entries) {
         const struct entry *entry = peek(&cache->recent, key, state);
         entry = entry != NULL ? entry : peek(&cache->entries, key, state);
+        if (entry != NULL && entry->references != NULL) {
+            out_stored->references = ph_arena_bytes(arena, ph_bytes_str(entry->references));
+        }
         if (entry != NULL && entry->script != NULL) {
             script = ph_sieve_script_ref(entry->script);
         } else if (entry != NULL) {
-            *out_source = ph_arena_bytes(arena, ph_bytes_of(entry->source, entry->source_len));
+            out_stored->source = ph_arena_bytes(arena, ph_bytes_of(entry->source, entry->source_len));
         }
     }
     pthread_mutex_unlock(&cache->lock);
@@ -270,7 +281,8 @@ static struct ph_sieve_script *find(struct ph_compiled_scripts *cache, const str
 
 static size_t bytes_of(const struct entry *entry)
 {
-    return entry->script != NULL ? ph_sieve_script_bytes(entry->script) : entry->source_len;
+    return (entry->script != NULL ? ph_sieve_script_bytes(entry->script) : entry->source_len) +
+           ph_bytes_str(entry->references).len;
 }
 
 /* Removes entries in turn until the rest fits. The caller holds the lock. */
@@ -301,16 +313,17 @@ static void open_tables(struct ph_compiled_scripts *cache)
 
 /* Takes over the script or the source of ENTRY. TABLE is one of the two in CACHE. */
 static void put(struct ph_compiled_scripts *cache, struct ph_cache *table, const struct key *key,
-                struct entry entry)
+                struct ph_bytes references, struct entry entry)
 {
-    entry.user = ph_bytes_dup(key->user);
+    entry.references = references.len == 0 ? NULL : ph_bytes_dup(references);
+    entry.user = ph_bytes_dup(key->user.text);
     entry.name = ph_bytes_dup(key->name);
     struct entry replaced;
     pthread_mutex_lock(&cache->lock);
     if (!cache->has_entries) {
         open_tables(cache);
     }
-    (void)ph_cache_put(table, ph_hash_pair(key->user, key->name), has_key, key, ++cache->time, &entry,
+    (void)ph_cache_put(table, ph_hash_pair(key->user.text, key->name), has_key, key, ++cache->time, &entry,
                        &replaced);
     if (table == &cache->entries) {
         cache->bytes += bytes_of(&entry);
@@ -321,22 +334,23 @@ static void put(struct ph_compiled_scripts *cache, struct ph_cache *table, const
     release(&replaced);
 }
 
-/* IS_NEW: SOURCE was read from the store. */
+/* IS_NEW: STORED was read from the store. */
 static void keep(struct ph_compiled_scripts *cache, const struct key *key, uint64_t state,
-                 struct ph_bytes source, bool is_new, struct ph_sieve_script *script)
+                 const struct stored *stored, bool is_new, struct ph_sieve_script *script)
 {
+    const struct ph_bytes source = stored->source;
     const bool is_small =
         source.len <= SMALL_SOURCE_BYTES && ph_sieve_script_bytes(script) <= SMALL_SCRIPT_BYTES;
     if (is_small && is_new) {
-        put(cache, &cache->entries, key,
+        put(cache, &cache->entries, key, stored->references,
             (struct entry){.state = state, .source = ph_bytes_dup(source), .source_len = source.len});
     }
-    put(cache, is_small ? &cache->recent : &cache->entries, key,
+    put(cache, is_small ? &cache->recent : &cache->entries, key, stored->references,
         (struct entry){.state = state, .script = ph_sieve_script_ref(script)});
 }
 
 /* Checks that the scripts did not change while one was read. It would otherwise be cached under a state that may return. */
-static bool is_unchanged(struct ph_compiled_scripts *cache, struct ph_bytes user, uint64_t state)
+static bool is_unchanged(struct ph_compiled_scripts *cache, struct ph_id user, uint64_t state)
 {
     struct ph_active_script now;
     struct ph_error ignored = {0};
@@ -344,24 +358,27 @@ static bool is_unchanged(struct ph_compiled_scripts *cache, struct ph_bytes user
            now.state == state;
 }
 
-int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_bytes user,
+int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_id user,
                             const struct ph_active_script *active, struct ph_bytes name, int64_t *work_left,
-                            struct ph_sieve_script **out_script, struct ph_sieve_diagnostic *out_diagnostic,
+                            struct ph_arena *arena, struct ph_sieve_script **out_script,
+                            struct ph_bytes *out_references, struct ph_sieve_diagnostic *out_diagnostic,
                             struct ph_error *err)
 {
     const struct key key = {user, name};
-    struct ph_arena arena;
-    struct ph_bytes source = {0};
-    ph_arena_init(&arena, 0);
-    *out_script = active->exists ? find(cache, &key, active->state, &arena, &source) : NULL;
+    struct stored stored = {0};
+    PH_LOCAL_ARENA(scratch);
+    *out_script = active->exists ? find(cache, &key, active->state, &scratch, &stored) : NULL;
     if (*out_script != NULL) {
+        *out_references = ph_arena_bytes(arena, stored.references);
         return PH_OK;
     }
     const struct ph_access access = {.user = user, .is_administrator = true};
-    const bool is_new = source.ptr == NULL;
-    int result = is_new ? ph_scripts_get(cache->mailboxes, &access, user, name, &arena, &source, err) : PH_OK;
+    const bool is_new = stored.source.ptr == NULL;
+    int result = is_new ? ph_scripts_get_with_references(cache->mailboxes, &access, user, name, &scratch,
+                                                         &stored.source, &stored.references, err)
+                        : PH_OK;
     if (result == PH_OK) {
-        result = ph_sieve_compile_within(source, work_left, out_script, out_diagnostic) == PH_OK
+        result = ph_sieve_compile_within(stored.source, work_left, out_script, out_diagnostic) == PH_OK
                      ? PH_OK
                      : PH_EINVALID;
     } else if (result == PH_EINVALID) {
@@ -370,8 +387,8 @@ int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_bytes u
         result = PH_EUNAVAILABLE;
     }
     if (result == PH_OK && active->exists && (!is_new || is_unchanged(cache, user, active->state))) {
-        keep(cache, &key, active->state, source, is_new, *out_script);
+        keep(cache, &key, active->state, &stored, is_new, *out_script);
     }
-    ph_arena_fini(&arena);
+    *out_references = ph_arena_bytes(arena, stored.references);
     return result;
 }

@@ -7,7 +7,6 @@
  * A delivery to very many mailboxes is stored in batches, one plan after the other. Each batch has its own copy of the
  * body, because a plan that fails removes the content that it wrote.
  */
-#include "account/identity.h"
 #include "base/local.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/intake.h"
@@ -200,7 +199,7 @@ static const struct ph_delivery_target *next_copy(struct ph_delivery *delivery, 
                                                   const struct ph_filed_copy **out_filed)
 {
     while (copies->next_copy == NULL) {
-        struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
+        struct ph_id users[PH_ACCOUNTS_PREFETCH_MAX];
         ph_inboxes_prefetch(delivery->shared->options.mailboxes, users,
                             ph_delivery_prefetch_window(delivery, copies->next_target, users));
         const struct ph_delivery_target *one = target_at(delivery, copies, copies->next_target++);
@@ -225,7 +224,7 @@ static int add_copy(struct ph_delivery *delivery, struct ph_plan *plan, struct c
     struct ph_target target = one->target;
     copies->append.origin = NULL;
     if (filed != NULL) {
-        target.user = filed->owner.len > 0 ? filed->owner : target.user;
+        target.user = ph_id_is_set(filed->owner) ? filed->owner : target.user;
         target.mailbox = filed->mailbox;
     }
     if (delivery->is_dry_run) {
@@ -262,14 +261,13 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
         }
         unsigned body_references = !has_one_body ? 1 : i == 0 ? count : 0;
         const struct ph_bytes to = ph_filing_named_as(delivery, one);
-        const struct ph_bytes owner = filed != NULL && filed->owner.len > 0 ? filed->owner : one->target.user;
-        delivery->origin.by.to =
-            to.len == 0 || ph_bytes_eq(to, owner) ? NULL : ph_arena_strdup(plan->arena, to);
-        rc = one->resolved_at != 0 && ph_identity_has_changed(ph_accounts_states(options->accounts),
-                                                              one->target.user, one->resolved_at - 1)
-                 ? ph_fail(&delivery->error, PH_EUNAVAILABLE,
-                           "a recipient has just been removed or renamed: try again")
-                 : add_copy(delivery, plan, copies, one, filed, body_references);
+        const struct ph_id owner =
+            filed != NULL && ph_id_is_set(filed->owner) ? filed->owner : one->target.user;
+        delivery->origin.by.to = to.len == 0 || ph_bytes_eq(to, ph_delivery_name(delivery, owner))
+                                     ? NULL
+                                     : ph_arena_strdup(plan->arena, to);
+        rc = ph_delivery_check_user(delivery, one->target.user);
+        rc = rc == PH_OK ? add_copy(delivery, plan, copies, one, filed, body_references) : rc;
     }
     delivery->origin.by.to = NULL;
     return rc;

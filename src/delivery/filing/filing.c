@@ -6,10 +6,8 @@
 #include "delivery/filing/filing.h"
 
 #include "account/address.h"
-#include "account/name_guard.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
-#include "delivery/expand/former_holders.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/filing/folders.h"
 #include "delivery/intake/intake.h"
@@ -28,7 +26,7 @@ struct decision {
     struct ph_delivery *delivery;
     const struct ph_filing_input *input;
     unsigned index;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_filing *filing;
     struct ph_filter *filter;
     struct ph_bytes header; /* with this user's trace fields */
@@ -51,14 +49,15 @@ void ph_filing_add_event(struct ph_delivery *delivery, struct ph_filing *filing,
 /* ---- The default mailbox ---- */
 
 /* Returns the folder that the recipient's subaddress names, or nothing. */
-static struct ph_bytes subaddress_folder(struct ph_delivery *delivery, struct ph_bytes user,
+static struct ph_bytes subaddress_folder(struct ph_delivery *delivery, struct ph_id user,
                                          const struct ph_filing_input *input)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_bytes local;
     struct ph_bytes domain;
     if (!options->has_subaddress_folders || options->subaddress_separator == '\0' || !input->is_only_target ||
-        ph_address_eq(input->recipient, user) || !ph_address_split(input->recipient, &local, &domain)) {
+        ph_address_eq(input->recipient, ph_delivery_name(delivery, user)) ||
+        !ph_address_split(input->recipient, &local, &domain)) {
         return (struct ph_bytes){0};
     }
     (void)ph_local_part_unquote(local, &delivery->arena, &local);
@@ -98,16 +97,16 @@ static struct ph_filed_copy *add_copy(struct decision *d, const struct ph_folder
 {
     struct ph_arena *arena = &d->delivery->arena;
     struct ph_filed_copy **link = &d->filing->copies;
-    const struct ph_bytes owner = ph_bytes_eq(place->owner, d->user) ? PH_BYTES("") : place->owner;
+    const struct ph_id owner = ph_id_eq(place->owner, d->user) ? PH_NO_ID : place->owner;
     while (*link != NULL &&
-           !(ph_bytes_eq((*link)->owner, owner) && ph_bytes_eq((*link)->mailbox, place->name))) {
+           !(ph_id_eq((*link)->owner, owner) && ph_bytes_eq((*link)->mailbox, place->name))) {
         link = &(*link)->next;
     }
     if (*link == NULL) {
         *link = ph_arena_alloc(arena, sizeof **link);
         **link = (struct ph_filed_copy){.owner = owner, .mailbox = place->name, .kept.flags = PH_FLAG_RECENT};
         /* In another user's mailbox, Delivered-To still names this user. */
-        if (owner.len > 0 || d->input->is_redirected || d->is_tagged ||
+        if (ph_id_is_set(owner) || d->input->is_redirected || d->is_tagged ||
             (action != NULL && action->header.ptr != NULL)) {
             (*link)->header = ph_arena_bytes(arena, header_of(d, action));
         }
@@ -178,14 +177,14 @@ static int fail_action(struct decision *d, const struct ph_sieve_action *action,
 }
 
 /* Returns PH_ENOTFOUND if OWNER, who is not a recipient, has no quota left for a copy with HEADER. */
-static int check_quota_of(struct decision *d, struct ph_bytes owner, struct ph_bytes header)
+static int check_quota_of(struct decision *d, struct ph_id owner, struct ph_bytes header)
 {
     struct ph_delivery *delivery = d->delivery;
     const struct ph_usage usage = {1, header.len + delivery->spool.size - ph_delivery_header_bytes(delivery)};
     const int result = ph_quota_look(delivery->shared->options.mailboxes, owner, &usage, &delivery->error);
     return result == PH_EOVERQUOTA
                ? ph_fail(&delivery->error, PH_ENOTFOUND, "the account of %s is over quota",
-                         ph_arena_strdup(&delivery->arena, owner))
+                         ph_arena_strdup(&delivery->arena, ph_delivery_name(delivery, owner)))
                : result;
 }
 
@@ -194,8 +193,8 @@ static int file_into(struct decision *d, const struct ph_sieve_action *action)
     struct ph_delivery *delivery = d->delivery;
     struct ph_folder_place place;
     int result = ph_filter_find_mailbox(d->filter, action, &delivery->arena, &place, &delivery->error);
-    if (result == PH_OK && !ph_bytes_eq(place.owner, d->user)) {
-        result = ph_former_check_owner(delivery, d->user, action, place.owner);
+    if (result == PH_OK && !ph_id_eq(place.owner, d->user)) {
+        result = ph_script_check_owner(delivery, d->filter, d->user, action, place.owner);
         if (result == PH_EDENIED) {
             return fail_action(d, action, "fileinto");
         }
@@ -211,7 +210,7 @@ static int file_into(struct decision *d, const struct ph_sieve_action *action)
 static int redirect(struct decision *d, const struct ph_sieve_action *action)
 {
     struct ph_sieve_action present = *action;
-    int result = ph_former_follow_action(d->delivery, d->user, &present);
+    int result = ph_script_follow_action(d->delivery, d->filter, d->user, &present);
     result =
         result == PH_OK ? ph_redirect_prepare(d->delivery, d->index, &present, d->header, d->input) : result;
     d->is_redirected = true;
@@ -233,7 +232,7 @@ static void track_duplicate(struct decision *d, const struct ph_sieve_action *ac
 static int notify(struct decision *d, const struct ph_sieve_action *action)
 {
     struct ph_sieve_action present = *action;
-    int result = ph_former_follow_action(d->delivery, d->user, &present);
+    int result = ph_script_follow_action(d->delivery, d->filter, d->user, &present);
     result = result == PH_OK
                  ? ph_notice_add_notification(d->delivery, d->index, &present, header_of(d, action))
                  : result;
@@ -242,7 +241,8 @@ static int notify(struct decision *d, const struct ph_sieve_action *action)
 
 static int execute(struct decision *d, const struct ph_sieve_action *action)
 {
-    const struct ph_bytes recipient = d->input->is_only_target ? d->input->recipient : d->user;
+    const struct ph_bytes recipient =
+        d->input->is_only_target ? d->input->recipient : ph_delivery_name(d->delivery, d->user);
     switch (action->kind) {
     case PH_SIEVE_KEEP: d->keep = action; break;
     case PH_SIEVE_FILEINTO: return file_into(d, action);
@@ -263,7 +263,7 @@ static void log_error(const struct decision *d)
     struct ph_log_line line;
     ph_log_begin(&line, d->delivery->shared->options.log, PH_LOG_WARNING, "sieve-error");
     ph_log_str(&line, "id", d->delivery->id_text);
-    ph_log_bytes(&line, "user", d->user);
+    ph_log_bytes(&line, "user", ph_delivery_name(d->delivery, d->user));
     ph_log_str(&line, "reason", loggable_error(d));
     ph_log_end(&line);
 }
@@ -330,7 +330,7 @@ static bool runs_other_scripts(const struct decision *d, const struct ph_filter_
     for (size_t i = 0; i < outcome->count; i++) {
         struct ph_sieve_action action = outcome->actions[i];
         if (action.kind == PH_SIEVE_REDIRECT &&
-            ph_former_follow_action(d->delivery, d->user, &action) == PH_OK &&
+            ph_script_follow_action(d->delivery, d->filter, d->user, &action) == PH_OK &&
             ph_redirect_runs_scripts(d->delivery, &action)) {
             return true;
         }
@@ -342,7 +342,8 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
 {
     struct ph_delivery *delivery = d->delivery;
     const struct ph_spam_verdict allowed = {.is_tested = true};
-    const bool is_waived = delivery->verdict.spam.is_spam && !ph_access_is_spam(delivery, d->user, d->user);
+    const bool is_waived = delivery->verdict.spam.is_spam &&
+                           !ph_access_is_spam(delivery, d->user, ph_delivery_name(delivery, d->user));
     const bool must_be_short = d->input->redirect_depth == 0 && delivery->long_target != d->index + 1;
     const struct ph_filter_message message = {
         .spool = &delivery->spool,
@@ -352,7 +353,9 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
         .recipient = d->input->recipient,
         .other_recipients = {delivery->targets.list[d->index].also_named,
                              delivery->targets.list[d->index].also_named_count},
-        .auth = ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) ? delivery->origin.account : PH_BYTES(""),
+        .auth = ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN)
+                    ? ph_delivery_name(delivery, delivery->origin.account)
+                    : PH_BYTES(""),
         .helo = d->input->trace->helo,
         .peer = delivery->origin.by.peer,
         .spam = is_waived ? &allowed : &delivery->verdict.spam,
@@ -375,22 +378,11 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
     return result;
 }
 
-/* A decision can create mailboxes, which must not reach the name's next holder. ACTIVE is NULL without scripts. */
-static int decide_guarded(struct decision *d, const struct ph_active_script *active)
+/* ACTIVE is NULL without scripts. */
+static int decide(struct decision *d, const struct ph_active_script *active)
 {
-    struct ph_accounts *accounts = d->delivery->shared->options.accounts;
-    const uint64_t resolved_at = d->delivery->targets.list[d->index].resolved_at;
-    const uint64_t mark =
-        resolved_at != 0 ? resolved_at - 1 : ph_account_states_mark(ph_accounts_states(accounts));
-    struct ph_name_guard guard;
-    const int result =
-        ph_name_guard_begin_session(&guard, accounts, d->user, mark, &(struct ph_error){0}) != PH_OK
-            ? ph_fail(&d->delivery->error, PH_EUNAVAILABLE,
-                      "a recipient has just been removed or renamed: try again")
-        : active != NULL ? run_scripts(d, active)
-                         : keep(d);
-    ph_name_guard_drop(&guard);
-    return result;
+    PH_TRY(ph_delivery_check_user(d->delivery, d->user));
+    return active != NULL ? run_scripts(d, active) : keep(d);
 }
 
 static int decide_target(struct ph_delivery *delivery, unsigned index, const struct ph_filing_input *input)
@@ -420,7 +412,7 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
     target->state = PH_TARGET_DECIDING;
     const int result = header.has_overflowed
                            ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
-                           : decide_guarded(&d, has_scripts ? &active : NULL);
+                           : decide(&d, has_scripts ? &active : NULL);
     target = &delivery->targets.list[index];
     target->state = PH_TARGET_DECIDED;
     if (delivery->awaits_script_thread) {
@@ -506,12 +498,12 @@ bool ph_delivery_is_rejected(const struct ph_delivery *delivery)
 static int add_target_to_plan(struct ph_delivery *delivery, const struct ph_delivery_target *target,
                               bool is_utf8)
 {
-    const struct ph_bytes user = target->target.user;
+    const struct ph_id user = target->target.user;
     int result = PH_OK;
     for (const struct ph_filing_event *one = target->filing->events; one != NULL; one = one->next) {
         ph_outcome_add(delivery, (struct ph_outcome){one->name, ph_filing_named_as(delivery, target), user,
                                                      target->target.mailbox, one->recipient, one->reason,
-                                                     .owner = one->recipient != NULL ? user : PH_BYTES("")});
+                                                     .owner = one->recipient != NULL ? user : PH_NO_ID});
     }
     for (const struct ph_redirect *one = target->filing->redirects; result == PH_OK && one != NULL;
          one = one->next) {

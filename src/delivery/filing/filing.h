@@ -14,7 +14,7 @@ struct ph_owned_copy;
 /* One copy in a mailbox. */
 struct ph_filed_copy {
     struct ph_filed_copy *next;
-    struct ph_bytes owner; /* of the mailbox; empty: the user */
+    struct ph_id owner; /* of the mailbox; empty: the user */
     struct ph_bytes mailbox;
     struct ph_bytes header; /* the whole header, with trace fields; ptr NULL: the usual one */
     struct ph_message_kept kept;
@@ -121,12 +121,26 @@ bool ph_redirect_runs_scripts(struct ph_delivery *delivery, const struct ph_siev
 int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_target *target,
                         const struct ph_redirect *redirect, bool is_utf8) PH_MUST_USE;
 
+/* ---- script_ids.c: ACTION is from the last run of USER's FILTER ---- */
+
+/* Replaces the addresses in a redirect or a notification with the present ones of their holders (script_ids.h). PH_EDENIED: a holder was
+ * removed or has left, or the domain may have another customer. */
+int ph_script_follow_action(struct ph_delivery *delivery, struct ph_filter *filter, struct ph_id user,
+                            struct ph_sieve_action *action) PH_MUST_USE;
+/* The same for the OWNER of the mailbox that ACTION files into. PH_EDENIED also if the script means an account that was renamed. */
+int ph_script_check_owner(struct ph_delivery *delivery, struct ph_filter *filter, struct ph_id user,
+                          const struct ph_sieve_action *action, struct ph_id owner) PH_MUST_USE;
+
 /* ---- spam.c ---- */
 
 /* Decides whether spam for USER goes to INBOX with a tag, instead of Junk. Errors are the store's, in the delivery's error. */
-int ph_spam_is_tagged(struct ph_delivery *delivery, struct ph_bytes user, bool *out_is_tagged) PH_MUST_USE;
+int ph_spam_is_tagged(struct ph_delivery *delivery, struct ph_id user, bool *out_is_tagged) PH_MUST_USE;
 
 /* ---- filter.c ---- */
+
+/* Finds the references of the user's script NAME, as it was in the last run. PH_ENOTFOUND: that was no stored script of the user. */
+int ph_filter_references(struct ph_filter *filter, const char *name, struct ph_bytes *out_references,
+                         struct ph_error *err) PH_MUST_USE;
 
 struct ph_active_script;
 /* Like ph_filter_run, for a caller that has the result of ph_scripts_active. */

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/local.h"
 #include "base/mem.h"
-#include "delivery/expand/former_holders.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/filing/filing.h"
 #include "delivery/filing/folders.h"
@@ -18,9 +18,16 @@
 enum { PIECE_BYTES = 32768, KEYWORD_BYTES_MAX = 255, CERTAIN_PERCENT = 100, DEFAULT_SPAM_THRESHOLD = 5 };
 enum { BODY_BYTES_PER_STEP = 16 };
 
+/* A script of the user that the run has loaded. */
+struct loaded {
+    struct ph_bytes name;
+    struct ph_bytes references;
+    struct loaded *next;
+};
+
 struct ph_filter {
     struct ph_deliveries *deliveries;
-    struct ph_bytes user;
+    struct ph_id user;
     /* The rest belongs to the last run. */
     struct ph_arena arena;
     struct ph_folders folders;
@@ -30,6 +37,8 @@ struct ph_filter {
     struct ph_sieve_env env;
     struct ph_sieve_run *run;
     const char *runtime_error;
+    struct loaded *loaded;
+    const char *given_name; /* of the caller's script; NULL: none */
     bool has_variables;
     struct ph_error error; /* of a callback */
     char delimiters[2];
@@ -46,10 +55,12 @@ static void reset(struct ph_filter *filter)
     filter->folders =
         (struct ph_folders){.deliveries = filter->deliveries, .user = filter->user, .arena = &filter->arena};
     filter->runtime_error = NULL;
+    filter->loaded = NULL;
+    filter->given_name = NULL;
     filter->has_variables = false;
 }
 
-struct ph_filter *ph_filter_new(struct ph_deliveries *deliveries, struct ph_bytes user)
+struct ph_filter *ph_filter_new(struct ph_deliveries *deliveries, struct ph_id user)
 {
     struct ph_filter *filter = ph_zalloc(sizeof *filter);
     filter->deliveries = deliveries;
@@ -149,8 +160,12 @@ static int find_script(struct ph_filter *filter, struct ph_bytes name, bool is_g
 {
     struct ph_compiled_scripts *cache = filter->deliveries->scripts;
     if (!is_global) {
-        return ph_compiled_scripts_get(cache, filter->user, &filter->active, name, filter->message->work_left,
-                                       out_script, out_diagnostic, &filter->error);
+        struct loaded loaded = {ph_arena_bytes(&filter->arena, name), .next = filter->loaded};
+        PH_TRY(ph_compiled_scripts_get(cache, filter->user, &filter->active, name, filter->message->work_left,
+                                       &filter->arena, out_script, &loaded.references, out_diagnostic,
+                                       &filter->error));
+        filter->loaded = ph_arena_copy(&filter->arena, &loaded, sizeof loaded);
+        return PH_OK;
     }
     const struct ph_admin_scripts *global = &filter->admin->scripts[PH_SCRIPTS_GLOBAL];
     for (size_t i = 0; i < global->count; i++) {
@@ -225,7 +240,8 @@ static int make_env(struct ph_filter *filter, const struct ph_filter_message *me
         .header = header,
         .size_bytes = message->spool->size,
         .sender = message->sender,
-        .recipient = message->recipient.len > 0 ? message->recipient : filter->user,
+        .recipient =
+            message->recipient.len > 0 ? message->recipient : ph_user_name(options->accounts, filter->user),
         .other_recipients = message->other_recipients,
         .auth = message->auth,
         .delimiters = filter->delimiters,
@@ -318,6 +334,7 @@ int ph_filter_run_with(struct ph_filter *filter, const struct ph_active_script *
 {
     reset(filter);
     filter->active = *active;
+    filter->given_name = script == NULL ? NULL : ph_arena_strdup(&filter->arena, ph_bytes_str(name));
     filter->admin = ph_compiled_scripts_admin(filter->deliveries->scripts);
     *out_result = (struct ph_filter_result){0};
     int result = make_env(filter, message);
@@ -375,17 +392,41 @@ int ph_filter_find_mailbox(struct ph_filter *filter, const struct ph_sieve_actio
         }
     }
     if (result == PH_OK) {
-        *out_place = (struct ph_folder_place){ph_arena_bytes(arena, place.owner),
+        *out_place = (struct ph_folder_place){ph_id_copy(arena, place.owner),
                                               ph_arena_bytes(arena, place.name), place.rights};
     }
     return result;
 }
 
-int ph_filter_check_owner(struct ph_filter *filter, const struct ph_sieve_action *action,
-                          struct ph_bytes owner, struct ph_error *err)
+int ph_filter_references(struct ph_filter *filter, const char *name, struct ph_bytes *out_references,
+                         struct ph_error *err)
+{
+    const struct ph_access access = {.user = filter->user, .is_administrator = true};
+    struct loaded given = {ph_bytes_str(filter->given_name), .next = filter->loaded};
+    struct ph_bytes content;
+    for (const struct loaded *one = filter->loaded; one != NULL; one = one->next) {
+        if (ph_bytes_eq(one->name, ph_bytes_str(name))) {
+            *out_references = one->references;
+            return PH_OK;
+        }
+    }
+    if (filter->given_name == NULL || strcmp(filter->given_name, name) != 0) {
+        return PH_ENOTFOUND;
+    }
+    const int result =
+        ph_scripts_get_with_references(filter->deliveries->options.mailboxes, &access, filter->user,
+                                       given.name, &filter->arena, &content, &given.references, err);
+    PH_TRY(result == PH_EINVALID ? PH_ENOTFOUND : result);
+    filter->loaded = ph_arena_copy(&filter->arena, &given, sizeof given);
+    *out_references = given.references;
+    return PH_OK;
+}
+
+int ph_filter_check_owner(struct ph_filter *filter, const struct ph_sieve_action *action, struct ph_id owner,
+                          struct ph_error *err)
 {
     struct ph_delivery *delivery = ph_delivery_new(filter->deliveries, &(struct ph_origin){0}, PH_BYTES(""));
-    const int result = ph_former_check_owner(delivery, filter->user, action, owner);
+    const int result = ph_script_check_owner(delivery, filter, filter->user, action, owner);
     if (result != PH_OK) {
         (void)ph_fail(err, result, "%s", delivery->error.text);
     }

@@ -20,7 +20,7 @@ struct ph_filter_message {
     uint64_t header_bytes;  /* in the spool, with the empty line */
     struct ph_bytes header; /* what the script sees instead of the spool's header; optional */
     struct ph_bytes sender;
-    struct ph_bytes recipient;          /* empty: the user's name */
+    struct ph_bytes recipient;          /* empty: the user's address */
     struct ph_bytes auth;               /* the authenticated submitter; optional */
     struct ph_bytes helo;               /* optional */
     const struct ph_address *peer;      /* optional */
@@ -41,8 +41,8 @@ struct ph_filter_result {
     const char *error; /* the first runtime error, with script name and line; NULL: none */
 };
 
-/* USER is a canonical name, and is borrowed. A filter may run on any number of messages. */
-struct ph_filter *ph_filter_new(struct ph_deliveries *deliveries, struct ph_bytes user);
+/* USER is borrowed. A filter may run on any number of messages. */
+struct ph_filter *ph_filter_new(struct ph_deliveries *deliveries, struct ph_id user);
 void ph_filter_free(struct ph_filter **filter);
 
 /* Runs SCRIPT alone, under NAME. With a NULL SCRIPT, runs what a delivery runs: the administrator's scripts and the user's
@@ -61,8 +61,8 @@ int ph_filter_find_mailbox(struct ph_filter *filter, const struct ph_sieve_actio
                            struct ph_arena *arena, struct ph_folder_place *out_place,
                            struct ph_error *err) PH_MUST_USE;
 /* For a run outside a delivery: returns PH_EDENIED if OWNER, into whose mailbox ACTION files, has changed since the script was stored. */
-int ph_filter_check_owner(struct ph_filter *filter, const struct ph_sieve_action *action,
-                          struct ph_bytes owner, struct ph_error *err) PH_MUST_USE;
+int ph_filter_check_owner(struct ph_filter *filter, const struct ph_sieve_action *action, struct ph_id owner,
+                          struct ph_error *err) PH_MUST_USE;
 
 /* Converts the :flags of a PH_SIEVE_KEEP or PH_SIEVE_FILEINTO action, and adds them to KEPT. Keywords are in ARENA. */
 void ph_filter_add_flags(const struct ph_sieve_action *action, struct ph_arena *arena,

@@ -8,7 +8,7 @@
 #include "account/account_state.h"
 #include "base/local.h"
 #include "delivery/delivery-private.h"
-#include "mailbox/acl/other_users.h"
+#include "mailbox/acl/owners.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
@@ -98,12 +98,13 @@ static struct ph_folder_place parse_name(struct ph_folders *folders, struct ph_b
 {
     const char separator = ph_mailboxes_separator(folders->deliveries->options.mailboxes);
     struct ph_folder_place place = {0};
-    ph_other_users_parse(folders->user, ph_other_users_stored(shown, separator, folders->arena),
-                         folders->arena, &place.owner, &place.name);
+    ph_owners_parse(folders->deliveries->options.mailboxes, folders->user,
+                    ph_other_users_stored(shown, separator, folders->arena), folders->arena, &place.owner,
+                    &place.name);
     return place;
 }
 
-static int make_canonical(struct ph_folders *folders, struct ph_bytes owner, struct ph_bytes *name,
+static int make_canonical(struct ph_folders *folders, struct ph_id owner, struct ph_bytes *name,
                           struct ph_error *err)
 {
     struct ph_error reason = {0};
@@ -119,14 +120,13 @@ static int stored_name(struct ph_folders *folders, struct ph_bytes shown, struct
 {
     const struct ph_folder_place place = parse_name(folders, shown);
     *out_name = place.name;
-    return ph_bytes_eq(place.owner, folders->user)
-               ? make_canonical(folders, place.owner, out_name, err)
-               : ph_fail(err, PH_ENOTFOUND, "the mailbox is another user's");
+    return ph_id_eq(place.owner, folders->user) ? make_canonical(folders, place.owner, out_name, err)
+                                                : ph_fail(err, PH_ENOTFOUND, "the mailbox is another user's");
 }
 
 bool ph_folders_is_shared(struct ph_folders *folders, struct ph_bytes shown)
 {
-    return !ph_bytes_eq(parse_name(folders, shown).owner, folders->user);
+    return !ph_id_eq(parse_name(folders, shown).owner, folders->user);
 }
 
 int ph_folders_find_shared(struct ph_folders *folders, struct ph_bytes shown,
@@ -137,7 +137,7 @@ int ph_folders_find_shared(struct ph_folders *folders, struct ph_bytes shown,
     struct ph_folder_place place = parse_name(folders, shown);
     struct ph_mailbox_row row = {0};
     bool exists;
-    PH_TRY(make_canonical(folders, place.owner, &place.name, err));
+    PH_TRY(ph_id_is_set(place.owner) ? make_canonical(folders, place.owner, &place.name, err) : PH_ENOTFOUND);
     int result = ph_rights_find_now(options->mailboxes, &access, place.owner, place.name, PH_RIGHT_POST, &row,
                                     &exists, err);
     if (result == PH_ENOTFOUND || result == PH_EDENIED) {
@@ -149,9 +149,9 @@ int ph_folders_find_shared(struct ph_folders *folders, struct ph_bytes shown,
         result = ph_rights_of(options->mailboxes, &access, &mailbox, &place.rights, err);
     }
     if (result == PH_OK && ph_account_state_get(ph_accounts_states(options->accounts), PH_ACCOUNT_CLOSED,
-                                                place.owner, NULL, NULL)) {
+                                                place.owner.text, NULL, NULL)) {
         return ph_fail(err, PH_ENOTFOUND, "%s no longer receives mail",
-                       ph_arena_strdup(folders->arena, place.owner));
+                       ph_arena_strdup(folders->arena, ph_user_name(options->accounts, place.owner)));
     }
     *out_place = place;
     return result == PH_EDENIED ? PH_ENOTFOUND : result;

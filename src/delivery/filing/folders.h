@@ -15,7 +15,7 @@ struct ph_folder;
 /* Set the first three members and is_dry_run, and zero the rest. */
 struct ph_folders {
     struct ph_deliveries *deliveries;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_arena *arena;
     bool is_dry_run; /* nothing is created, but the name is returned as if it were */
     bool is_listed;
@@ -24,7 +24,7 @@ struct ph_folders {
 
 /* A mailbox of the user or of someone else. */
 struct ph_folder_place {
-    struct ph_bytes owner;
+    struct ph_id owner;
     struct ph_bytes name;
     unsigned rights; /* the user's (mailbox/acl/rights.h) */
 };

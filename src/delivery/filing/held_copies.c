@@ -18,21 +18,21 @@ struct search {
 static bool has_own_copy(const struct ph_delivery_target *target)
 {
     const struct ph_filed_copy *copy = target->filing == NULL ? NULL : target->filing->copies;
-    while (copy != NULL && copy->owner.len > 0) {
+    while (copy != NULL && ph_id_is_set(copy->owner)) {
         copy = copy->next;
     }
     return target->filing == NULL || copy != NULL;
 }
 
-static bool is_new(struct search *search, struct ph_bytes user)
+static bool is_new(struct search *search, struct ph_id user)
 {
     const unsigned count = search->seen.count;
-    return user.len > 0 &&
+    return ph_id_is_set(user) &&
            ph_target_set_add(&search->seen, &(struct ph_target){user, PH_BYTES("INBOX")}) == count;
 }
 
 /* NAMED_BY is as in struct ph_delivery_target. */
-static int add_if_held(struct search *search, struct ph_bytes user, unsigned named_by)
+static int add_if_held(struct search *search, struct ph_id user, unsigned named_by)
 {
     struct ph_delivery *delivery = search->delivery;
     struct ph_accounts *accounts = delivery->shared->options.accounts;
@@ -43,8 +43,6 @@ static int add_if_held(struct search *search, struct ph_bytes user, unsigned nam
     if (!is_held) {
         return PH_OK;
     }
-    /* The vault moves with its user. */
-    PH_TRY(ph_account_check_not_moving(ph_accounts_states(accounts), user, &delivery->error));
     PH_TRY(ph_user_check(accounts, user, &delivery->error));
     /* The flag keeps the copy off the self-service page, which must not reveal the hold. */
     struct ph_filed_copy copy = {.owner = ph_hidden_user(user, PH_HIDDEN_VAULT, &delivery->arena),

@@ -4,7 +4,7 @@
  * runs at once. Outside destinations become a queued message in the delivery's plan. So a redirect is durable when the
  * message is acknowledged, and one that cannot be made is known in time to keep the message.
  *
- * The queued copy has an X-Loop field with a keyed hash of the user's name, and lacks our Delivered-To and X-Original-To. If it returns, it is
+ * The queued copy has an X-Loop field with a keyed hash of the user's id, and lacks our Delivered-To and X-Original-To. If it returns, it is
  * therefore kept instead of being redirected again or refused.
  */
 #include "account/customers.h"
@@ -26,12 +26,11 @@
 
 enum { DEPTH_MAX = 10, PIECE_BYTES = 32768, LOOP_FIELD_BYTES = 64 };
 
-static void loop_token(struct ph_delivery *delivery, struct ph_bytes user,
-                       char out_token[PH_SRS_DIGEST_LEN + 1])
+static void loop_token(struct ph_delivery *delivery, struct ph_id user, char out_token[PH_SRS_DIGEST_LEN + 1])
 {
     const struct ph_srs_key key = ph_sending_key(delivery->shared);
     const char *text =
-        ph_arena_printf(&delivery->arena, "redirect=%.*s", (int)user.len, (const char *)user.ptr);
+        ph_arena_printf(&delivery->arena, "redirect=%.*s", (int)user.text.len, (const char *)user.text.ptr);
     ph_srs_digest(&key, ph_bytes_str(text), &delivery->arena, out_token);
 }
 
@@ -55,7 +54,8 @@ static int redirect_to_user(struct ph_delivery *delivery, const struct ph_target
     struct ph_error *err = &delivery->error;
     const struct ph_usage usage = {1, delivery->spool.size};
     struct ph_mailboxes *mailboxes = delivery->shared->options.mailboxes;
-    if (input->redirect_depth > DEPTH_MAX || has_field(input->common, "Delivered-To", target->user)) {
+    if (input->redirect_depth > DEPTH_MAX ||
+        has_field(input->common, "Delivered-To", ph_delivery_name(delivery, target->user))) {
         return ph_fail(err, PH_EDENIED, "mail loop");
     }
     if (ph_access_is_blocked(delivery, target->user)) {
@@ -95,7 +95,7 @@ static int redirect_to_users(struct ph_delivery *delivery, struct ph_targets tar
 
 /* ---- Outside destinations ---- */
 
-static int count_recipients(struct ph_delivery *delivery, struct ph_bytes user, unsigned count)
+static int count_recipients(struct ph_delivery *delivery, struct ph_id user, unsigned count)
 {
     const char *limit = NULL;
     PH_TRY(count == 0 ? PH_OK : ph_sending_take(delivery, user, count, &limit));
@@ -141,7 +141,7 @@ static bool differ(struct ph_bytes one, struct ph_bytes other, const char *names
 }
 
 /* Replaces *HEADER with the script's version. A user who changes the author submits a message, and passes the same check. */
-static int take_edited_header(struct ph_delivery *delivery, struct ph_bytes user,
+static int take_edited_header(struct ph_delivery *delivery, struct ph_id user,
                               const struct ph_sieve_action *action, struct ph_bytes *header)
 {
     const char *authserv_id = delivery->shared->options.authserv_id;
@@ -172,12 +172,13 @@ static int add_outside(struct ph_delivery *delivery, unsigned index, const struc
                        const struct ph_outside_target *outside, struct destinations *found)
 {
     const struct ph_delivery_target *target = &delivery->targets.list[index];
-    const bool is_own = outside->forwarder.len == 0 && !action->is_trusted;
+    const struct ph_bytes name = ph_delivery_name(delivery, target->target.user);
+    const bool is_own = !ph_id_is_set(outside->forwarder) && !action->is_trusted;
     const char *address = ph_arena_strdup(&delivery->arena, outside->address);
     enum ph_forwarding decision =
         outside->is_routed ? PH_FORWARDING_ALLOWED
                            : ph_forwarding_decide(delivery, is_own ? target->target.user : outside->forwarder,
-                                                  target->target.user, outside->address, is_own);
+                                                  name, outside->address, is_own);
     if (decision == PH_FORWARDING_ALLOWED && !action->is_trusted &&
         ph_owner_is_hold_full(delivery, target->target.user)) {
         decision = PH_FORWARDING_HOLD_FULL;
@@ -189,13 +190,13 @@ static int add_outside(struct ph_delivery *delivery, unsigned index, const struc
         const bool is_private =
             outside->source.len > 0 &&
             !ph_domains_have_same_customer(delivery->shared->options.accounts, ph_domain_of(outside->source),
-                                           ph_domain_of(target->target.user));
+                                           ph_domain_of(name));
         ph_filing_add_event(delivery, target->filing, "withheld", ph_forwarding_reason(decision),
                             is_private ? ph_arena_strdup(&delivery->arena, action->redirect.address)
                                        : address);
-        if (outside->forwarder.len > 0) { /* the user who forwards it keeps it */
+        if (ph_id_is_set(outside->forwarder)) { /* the user who forwards it keeps it */
             found->users.list[found->users.count++] =
-                (struct ph_target){ph_arena_bytes(&delivery->arena, outside->forwarder), PH_BYTES("INBOX")};
+                (struct ph_target){ph_id_copy(&delivery->arena, outside->forwarder), PH_BYTES("INBOX")};
         } else {
             found->refusal = decision > found->refusal ? decision : found->refusal;
         }
@@ -204,46 +205,46 @@ static int add_outside(struct ph_delivery *delivery, unsigned index, const struc
     if (count > 0 && strcmp(redirect->recipients[count - 1].recipient.address, address) == 0) {
         return PH_OK;
     }
-    const struct ph_bytes user = target->target.user;
+    const struct ph_id user = target->target.user;
     const bool is_counted = !outside->is_routed && !action->is_trusted;
-    const struct ph_bytes owner =
-        is_counted && outside->source.len > 0
-            ? ph_owner_of_target(delivery, user, outside->forwarder, outside->source)
-            : user;
-    const bool is_forward = !ph_bytes_eq(owner, user) && ph_bytes_eq(owner, outside->forwarder);
+    const struct ph_id owner = is_counted && outside->source.len > 0
+                                   ? ph_owner_of_target(delivery, user, outside->forwarder, outside->source)
+                                   : user;
+    const bool is_forward = !ph_id_eq(owner, user) && ph_id_eq(owner, outside->forwarder);
     bool is_within_limit = false;
     PH_TRY(is_forward ? ph_owner_count_forward(delivery, owner, &is_within_limit) : PH_OK);
     if (is_forward && !is_within_limit) {
         found->users.list[found->users.count++] =
-            (struct ph_target){ph_arena_bytes(&delivery->arena, owner), PH_BYTES("INBOX")};
+            (struct ph_target){ph_id_copy(&delivery->arena, owner), PH_BYTES("INBOX")};
     }
     const unsigned asked = target->named_by == 0 ? 0 : delivery->recipients[target->named_by - 1].notify;
     redirect->recipients[redirect->recipient_count++] = (struct ph_owned_copy){
         {address, "", ph_dsn_is_requested(asked, PH_DSN_FAILED) ? PH_NOTIFY_FAILURE : PH_NOTIFY_NEVER},
         {"forwarded", ph_filing_named_as(delivery, target),
-         outside->forwarder.len > 0 ? ph_arena_bytes(&delivery->arena, outside->forwarder) : user},
-        ph_arena_bytes(&delivery->arena, owner),
+         ph_id_is_set(outside->forwarder) ? ph_id_copy(&delivery->arena, outside->forwarder) : user},
+        ph_id_copy(&delivery->arena, owner),
         is_within_limit};
     redirect->has_routed = redirect->has_routed || outside->is_routed;
-    found->counted += is_counted && ph_bytes_eq(owner, user) ? 1 : 0;
+    found->counted += is_counted && ph_id_eq(owner, user) ? 1 : 0;
     return PH_OK;
 }
 
 /* An address of another customer is counted like an outside one. If the forwarding rules withhold it, it is returned as one. */
-static int resolve(struct ph_delivery *delivery, struct ph_bytes user, const struct ph_sieve_action *action,
+static int resolve(struct ph_delivery *delivery, struct ph_id user, const struct ph_sieve_action *action,
                    struct ph_resolved *out)
 {
+    const struct ph_bytes name = ph_delivery_name(delivery, user);
     PH_TRY(ph_delivery_resolve_for_user(delivery, action->redirect.address, true, out));
     if (!action->is_trusted &&
-        ph_address_is_of_other_customer(delivery->shared->options.accounts, user, out->local)) {
-        if (ph_forwarding_decide(delivery, user, user, out->local, true) != PH_FORWARDING_ALLOWED) {
+        ph_address_is_of_other_customer(delivery->shared->options.accounts, name, out->local)) {
+        if (ph_forwarding_decide(delivery, user, name, out->local, true) != PH_FORWARDING_ALLOWED) {
             *out = (struct ph_resolved){.direct = out->local};
             return PH_OK;
         }
         PH_TRY(ph_deliveries_can_send(delivery->shared) ? count_recipients(delivery, user, 1) : PH_OK);
     }
     for (bool has_stopped = true; has_stopped;) {
-        PH_TRY(ph_crossings_decide(delivery, action->is_trusted ? PH_BYTES("") : user, out->targets.crossings,
+        PH_TRY(ph_crossings_decide(delivery, action->is_trusted ? PH_NO_ID : user, out->targets.crossings,
                                    &has_stopped));
         PH_TRY(has_stopped ? ph_delivery_resolve_for_user(delivery, action->redirect.address, true, out)
                            : PH_OK);
@@ -264,7 +265,7 @@ static int find_destinations(struct ph_delivery *delivery, unsigned index,
         ph_arena_alloc(arena, (targets->count + targets->outside_count) * sizeof *targets->list);
     for (unsigned i = 0; i < targets->count; i++) {
         found->users.list[found->users.count++] =
-            (struct ph_target){ph_arena_bytes(arena, targets->list[i].user), PH_BYTES("INBOX")};
+            (struct ph_target){ph_id_copy(arena, targets->list[i].user), PH_BYTES("INBOX")};
     }
     found->redirect->recipients =
         ph_arena_alloc(arena, (targets->outside_count + 1) * sizeof(struct ph_owned_copy));
@@ -363,7 +364,7 @@ static int normalize_body(struct ph_delivery *delivery)
     return PH_OK;
 }
 
-static struct ph_bytes outgoing_header(struct ph_delivery *delivery, struct ph_bytes user,
+static struct ph_bytes outgoing_header(struct ph_delivery *delivery, struct ph_id user,
                                        struct ph_bytes header)
 {
     PH_LOCAL_BUF(normal, ph_line_normalize_room(header.len));
@@ -391,22 +392,23 @@ static struct ph_bytes outgoing_header(struct ph_delivery *delivery, struct ph_b
 int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_target *target,
                         const struct ph_redirect *redirect, bool is_utf8)
 {
-    const struct ph_bytes user = target->target.user;
+    const struct ph_id user = target->target.user;
     PH_TRY(normalize_body(delivery));
     struct ph_spool *body = delivery->redirected_body;
     const struct ph_blob_content content = {outgoing_header(delivery, user, redirect->header), body, 0,
                                             body->size};
     const bool has_8bit_header = !ph_utf8_is_ascii(content.prefix);
-    const struct ph_owned_copies copies = {.envelope = {.user = ph_arena_strdup(&delivery->arena, user),
-                                                        .envelope_id = "",
-                                                        .is_8bit = has_8bit_header || delivery->has_8bit_body,
-                                                        .needs_utf8 = is_utf8 && has_8bit_header,
-                                                        .marks = redirect->has_routed ? PH_QUEUE_ROUTED : 0},
-                                           .content = &content,
-                                           .list = redirect->recipients,
-                                           .count = redirect->recipient_count,
-                                           .owner = user,
-                                           .sender_use =
-                                               redirect->is_edited ? PH_SENDER_EDITED : PH_SENDER_FORWARDED};
+    const struct ph_owned_copies copies = {
+        .envelope = {.user = ph_arena_strdup(&delivery->arena, ph_delivery_name(delivery, user)),
+                     .user_id = user,
+                     .envelope_id = "",
+                     .is_8bit = has_8bit_header || delivery->has_8bit_body,
+                     .needs_utf8 = is_utf8 && has_8bit_header,
+                     .marks = redirect->has_routed ? PH_QUEUE_ROUTED : 0},
+        .content = &content,
+        .list = redirect->recipients,
+        .count = redirect->recipient_count,
+        .owner = user,
+        .sender_use = redirect->is_edited ? PH_SENDER_EDITED : PH_SENDER_FORWARDED};
     return ph_owner_enqueue(delivery, &copies);
 }

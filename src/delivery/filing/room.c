@@ -21,7 +21,7 @@
 static const char full[] = "the account is over quota";
 
 /* Records that USER has no room for USAGE. The quota's error starts with the name of what is full: the user or the domain. */
-static void refuse_full(struct ph_delivery *delivery, struct ph_bytes to, struct ph_bytes user,
+static void refuse_full(struct ph_delivery *delivery, struct ph_bytes to, struct ph_id user,
                         struct ph_usage usage)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
@@ -30,10 +30,11 @@ static void refuse_full(struct ph_delivery *delivery, struct ph_bytes to, struct
     if (delivery->is_dry_run || ph_quota_look(options->mailboxes, user, &usage, &cause) != PH_EOVERQUOTA) {
         return;
     }
-    const bool is_own = ph_bytes_starts(ph_bytes_str(cause.text), user) && cause.text[user.len] == ' ';
+    const struct ph_bytes name = ph_delivery_name(delivery, user);
+    const bool is_own = ph_bytes_starts(ph_bytes_str(cause.text), name) && cause.text[name.len] == ' ';
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    const char *domain = ph_arena_strdup(&arena, ph_domain_of(user));
+    const char *domain = ph_arena_strdup(&arena, ph_domain_of(name));
     const char *what = usage.octets > 1 ? ph_arena_printf(&arena, "a message of %llu bytes",
                                                           (unsigned long long)usage.octets)
                                         : "mail";
@@ -41,7 +42,7 @@ static void refuse_full(struct ph_delivery *delivery, struct ph_bytes to, struct
         options->log,
         &(struct ph_problem){PH_PROBLEM_ACCOUNT_FULL,
                              ph_arena_printf(&arena, "%s was refused, because %s", what, cause.text),
-                             ph_arena_strdup(&arena, is_own ? user : ph_term_domain(user)), domain,
+                             ph_arena_strdup(&arena, is_own ? name : ph_term_domain(name)), domain,
                              .command = ph_arena_printf(&arena, "posthouse %s %s",
                                                         is_own ? "user list --long" : "domain show", domain),
                              .bytes = usage.octets});
@@ -55,7 +56,7 @@ static struct ph_targets with_withheld_forwards(struct ph_delivery *delivery, st
 {
     for (unsigned i = 0; i < targets.outside_count; i++) {
         const struct ph_outside_target *outside = &targets.outside[i];
-        if (outside->is_routed || outside->forwarder.len == 0) {
+        if (outside->is_routed || !ph_id_is_set(outside->forwarder)) {
             return targets;
         }
         const enum ph_forwarding decision =
@@ -69,9 +70,9 @@ static struct ph_targets with_withheld_forwards(struct ph_delivery *delivery, st
                                   ph_arena_alloc(&delivery->lookup, (targets.count + targets.outside_count) *
                                                                         sizeof *targets.list)};
     for (unsigned i = 0; i < targets.count + targets.outside_count; i++) {
-        const struct ph_bytes user =
+        const struct ph_id user =
             i < targets.count ? targets.list[i].user : targets.outside[i - targets.count].forwarder;
-        if (kept.count == 0 || !ph_bytes_eq(kept.list[kept.count - 1].user, user)) {
+        if (kept.count == 0 || !ph_id_eq(kept.list[kept.count - 1].user, user)) {
             kept.list[kept.count++] = (struct ph_target){user, PH_BYTES("INBOX")};
         }
     }
@@ -88,11 +89,11 @@ int ph_delivery_look_for_room(struct ph_delivery *delivery, struct ph_bytes addr
         return PH_OK;
     }
     targets = targets.outside_count > 0 ? with_withheld_forwards(delivery, targets) : targets;
-    if (targets.outside_count > 0 && targets.owner.len == 0) {
+    if (targets.outside_count > 0 && !ph_id_is_set(targets.owner)) {
         return PH_OK;
     }
     for (unsigned i = 0; i < targets.count; i++) {
-        if (ph_bytes_eq(targets.list[i].user, targets.owner)) {
+        if (ph_id_eq(targets.list[i].user, targets.owner)) {
             targets = (struct ph_targets){.list = &targets.list[i], .count = 1};
         }
     }
@@ -120,7 +121,7 @@ static int take_shared(struct ph_delivery *delivery, const struct ph_filed_copy 
 {
     int result = PH_OK;
     for (; copy != NULL && result == PH_OK; copy = copy->next) {
-        if (copy->owner.len > 0) {
+        if (ph_id_is_set(copy->owner)) {
             const struct ph_usage usage = {1, size_of_edited(delivery, copy)};
             result = ph_quota_take(delivery->shared->options.mailboxes, copy->owner, &usage, PH_QUOTA_PASS,
                                    delivery->plan, &delivery->error);
@@ -139,7 +140,7 @@ static struct ph_usage usage_of(struct ph_delivery *delivery, const struct ph_de
     ph_buf_fini(&trace);
     struct ph_usage usage = target->filing == NULL ? (struct ph_usage){1, octets} : (struct ph_usage){0};
     for (const struct ph_filed_copy *copy = first; copy != NULL; copy = copy->next) {
-        if (copy->owner.len == 0) {
+        if (!ph_id_is_set(copy->owner)) {
             usage.messages++;
             usage.octets += copy->header.ptr != NULL ? size_of_edited(delivery, copy) : octets;
         }
@@ -169,7 +170,7 @@ static bool has_copy(const struct ph_delivery *delivery, const struct ph_deliver
         }
     }
     return recipient->remote_count > 0 && !recipient->is_loop &&
-           (recipient->target_count == 0 || recipient->owner.len == 0);
+           (recipient->target_count == 0 || !ph_id_is_set(recipient->owner));
 }
 
 /* The full ones of RECIPIENT, once more. */
@@ -199,7 +200,7 @@ static bool has_full_owner(const struct ph_delivery *delivery, const struct ph_d
 {
     for (unsigned i = 0; i < recipient->target_count; i++) {
         const struct ph_delivery_target *target = &delivery->targets.list[recipient->targets[i]];
-        if (target->is_full && ph_bytes_eq(target->target.user, recipient->owner)) {
+        if (target->is_full && ph_id_eq(target->target.user, recipient->owner)) {
             return true;
         }
     }

@@ -30,7 +30,7 @@ static int start(struct ph_deliveries *deliveries, struct ph_error *err)
     return result;
 }
 
-int ph_script_threads_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_bytes user,
+int ph_script_threads_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_id user,
                              const struct ph_address *peer, struct ph_error *err)
 {
     struct ph_error cause = {0};
@@ -39,9 +39,10 @@ int ph_script_threads_submit(struct ph_deliveries *deliveries, struct ph_job *jo
     }
     const struct ph_hash_key *key = &deliveries->script_key;
     PH_LOCAL_ARENA(arena);
-    const uint32_t account = ph_hash_keyed(key, user);
-    const uint32_t customer =
-        ph_hash_keyed(key, ph_customer_of(deliveries->options.accounts, ph_grant_domain_of(user), &arena));
+    const uint32_t account = ph_hash_keyed(key, user.text);
+    const uint32_t customer = ph_hash_keyed(
+        key, ph_customer_of(deliveries->options.accounts,
+                            ph_grant_domain_of(ph_user_name(deliveries->options.accounts, user)), &arena));
     const uint32_t client = peer == NULL ? 0 : ph_hash_keyed(key, ph_address_client(peer));
     const struct ph_owners owners = {{account + client, account, customer}, 2};
     return ph_jobs_submit_for(deliveries->script_jobs, job, &owners) == PH_OK

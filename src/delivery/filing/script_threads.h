@@ -9,6 +9,7 @@
 #ifndef PH_DELIVERY_SCRIPT_THREADS_H
 #define PH_DELIVERY_SCRIPT_THREADS_H
 
+#include "base/id.h"
 #include "base/jobs.h"
 #include "net/address.h"
 
@@ -16,8 +17,8 @@ enum { PH_SCRIPT_SHORT_WORK = 1000 * 1000 }; /* a few milliseconds */
 
 struct ph_deliveries;
 
-/* Runs JOB in the turn of USER, a canonical name. PEER is the client that waits for it, or NULL. PH_EUNAVAILABLE. */
-int ph_script_threads_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_bytes user,
+/* Runs JOB in the turn of USER. PEER is the client that waits for it, or NULL. PH_EUNAVAILABLE. */
+int ph_script_threads_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_id user,
                              const struct ph_address *peer, struct ph_error *err) PH_MUST_USE;
 /* A job calls it first, and ends without its work on PH_EUNAVAILABLE. */
 int ph_script_threads_check(struct ph_deliveries *deliveries, struct ph_error *err) PH_MUST_USE;

@@ -24,7 +24,7 @@ static enum reader reader_of(struct ph_bytes protocols)
                                                             : UNKNOWN;
 }
 
-static int read_logins(struct ph_delivery *delivery, struct ph_bytes user, enum reader *out_reader)
+static int read_logins(struct ph_delivery *delivery, struct ph_id user, enum reader *out_reader)
 {
     struct ph_accounts *accounts = delivery->shared->options.accounts;
     PH_LOCAL(ph_login_list_fini) struct ph_login_list recent = {0};
@@ -45,7 +45,7 @@ static int read_logins(struct ph_delivery *delivery, struct ph_bytes user, enum 
     return PH_OK;
 }
 
-static int lacks_junk(struct ph_delivery *delivery, struct ph_bytes user, bool *out_lacks)
+static int lacks_junk(struct ph_delivery *delivery, struct ph_id user, bool *out_lacks)
 {
     struct ph_folders folders = {.deliveries = delivery->shared, .user = user, .arena = &delivery->lookup};
     struct ph_bytes name;
@@ -57,11 +57,11 @@ static int lacks_junk(struct ph_delivery *delivery, struct ph_bytes user, bool *
     return *out_lacks ? PH_OK : result;
 }
 
-int ph_spam_is_tagged(struct ph_delivery *delivery, struct ph_bytes user, bool *out_is_tagged)
+int ph_spam_is_tagged(struct ph_delivery *delivery, struct ph_id user, bool *out_is_tagged)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    const struct ph_bytes mode =
-        ph_policy_get(options->accounts, PH_SETTING_SPAM, user, user, &delivery->lookup);
+    const struct ph_bytes mode = ph_policy_get(options->accounts, PH_SETTING_SPAM, user,
+                                               ph_delivery_name(delivery, user), &delivery->lookup);
     const struct ph_bytes allowed = ph_access_limits(options->accounts, user, &delivery->lookup).protocols;
     enum reader reader = POP3;
     if (mode.len > 0) {

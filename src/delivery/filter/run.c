@@ -62,7 +62,7 @@ static void describe_client(struct run *run, const struct ph_trace *trace)
         .parameters = "",
     };
     if (ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN)) {
-        run->call.user = ph_arena_strdup(arena, delivery->origin.account);
+        run->call.user = ph_arena_strdup(arena, ph_delivery_name(delivery, delivery->origin.account));
         run->call.mechanism = "HTTP";
     }
 }

@@ -174,8 +174,8 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
 }
 
 /* The rules of the authors after LAST_AUTHOR are left out. */
-static struct decision decide_among(struct ph_delivery *delivery, struct ph_bytes user,
-                                    struct ph_bytes address, bool is_early, enum ph_rule_author last_author)
+static struct decision decide_among(struct ph_delivery *delivery, struct ph_id user, struct ph_bytes address,
+                                    bool is_early, enum ph_rule_author last_author)
 {
     struct decision best = {0};
     struct decision limited = {0};
@@ -184,8 +184,10 @@ static struct decision decide_among(struct ph_delivery *delivery, struct ph_byte
     }
     const struct ph_deliveries_options *options = &delivery->shared->options;
     /* A user whose address has a route is nobody's target, but has rules. */
-    user = user.len > 0 ? user
-                        : ph_policy_base_address(address, options->subaddress_separator, &delivery->lookup);
+    user = ph_id_is_set(user)
+               ? user
+               : ph_user_id(options->accounts, ph_policy_base_address(address, options->subaddress_separator,
+                                                                      &delivery->lookup));
     const struct ph_scope scope = ph_scope_of(options->accounts, user, address, &delivery->lookup);
     const struct ph_bytes terms[] = {scope.terms[PH_SCOPE_USER], ph_term_domain(address),
                                      scope.terms[PH_SCOPE_DOMAIN], scope.terms[PH_SCOPE_SITE]};
@@ -200,7 +202,7 @@ static struct decision decide_among(struct ph_delivery *delivery, struct ph_byte
 }
 
 /* Returns the rule that decides for USER or ADDRESS. IS_EARLY: the sender may yet be verified. */
-static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,
+static struct decision decide(struct ph_delivery *delivery, struct ph_id user, struct ph_bytes address,
                               bool is_early)
 {
     const struct decision best = decide_among(delivery, user, address, is_early, PH_AUTHOR_USER);
@@ -211,7 +213,7 @@ static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user
 }
 
 /* Returns the description of the rule that blocks the message for USER or ADDRESS, in the lookup arena, or NULL. */
-static const char *find_block(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,
+static const char *find_block(struct ph_delivery *delivery, struct ph_id user, struct ph_bytes address,
                               bool is_early)
 {
     struct ph_arena *arena = &delivery->lookup;
@@ -238,7 +240,7 @@ int ph_access_check_envelope(struct ph_delivery *delivery, const struct ph_resol
     return ph_fail(err, PH_EDENIED, "%s", block);
 }
 
-bool ph_access_is_blocked(void *ctx, struct ph_bytes user)
+bool ph_access_is_blocked(void *ctx, struct ph_id user)
 {
     struct ph_delivery *delivery = ctx;
     return delivery->has_all_matches && find_block(delivery, user, PH_BYTES(""), false) != NULL;
@@ -296,23 +298,23 @@ int ph_access_apply(struct ph_delivery *delivery)
     return result;
 }
 
-static bool is_allowed(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
+static bool is_allowed(struct ph_delivery *delivery, struct ph_id user, struct ph_bytes address)
 {
     const struct decision rule = decide(delivery, user, address, false);
     return rule.match != NULL && !rule.blocks && !rule.is_limited;
 }
 
-bool ph_access_is_spam(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
+bool ph_access_is_spam(struct ph_delivery *delivery, struct ph_id user, struct ph_bytes address)
 {
     return delivery->verdict.spam.is_spam && !is_allowed(delivery, user, address);
 }
 
-bool ph_access_is_junk(struct ph_delivery *delivery, struct ph_bytes user)
+bool ph_access_is_junk(struct ph_delivery *delivery, struct ph_id user)
 {
     if (!delivery->verdict.spam.is_spam) {
         return false;
     }
-    const struct decision rule = decide(delivery, user, user, false);
+    const struct decision rule = decide(delivery, user, ph_delivery_name(delivery, user), false);
     return rule.match == NULL || rule.blocks;
 }
 
@@ -354,14 +356,16 @@ int ph_access_check_poster(void *ctx, struct ph_bytes address, struct ph_error *
     struct ph_arena *arena = &delivery->lookup;
     const bool is_user =
         ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) || delivery->origin.entry == PH_ENTRY_NOTIFY;
-    const struct ph_rule *rule = ph_delivery_has(delivery, PH_ORIGIN_RESTRICTED)
-                                     ? ph_rules_of(accounts, PH_RULE_POSTER, address, arena)
-                                     : NULL;
+    const struct ph_rule *rule =
+        ph_delivery_has(delivery, PH_ORIGIN_RESTRICTED)
+            ? ph_rules_of(accounts, PH_RULE_POSTER, ph_term_holder(ph_user_id(accounts, address), arena),
+                          arena)
+            : NULL;
     int result = rule == NULL ? PH_OK : PH_ENOTFOUND;
     for (; rule != NULL && result == PH_ENOTFOUND; rule = rule->next) {
         if (is_in_network(delivery, ph_arena_strdup(arena, rule->key))) {
             result = PH_OK;
-        } else if (is_user && delivery->origin.account.len > 0) {
+        } else if (is_user && ph_id_is_set(delivery->origin.account)) {
             result = ph_term_has_user(accounts, rule->key, delivery->origin.account, arena, err);
         }
     }

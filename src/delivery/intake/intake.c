@@ -3,6 +3,7 @@
 #include "delivery/intake/intake.h"
 
 #include "account/domain_settings.h"
+#include "account/user_name.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "base/utf8.h"
@@ -30,12 +31,13 @@ int ph_delivery_check_sender(struct ph_delivery *delivery, struct ph_error *err)
     ph_arena_reset(&delivery->lookup);
     if (result != PH_OK) {
         delivery->refusal = result == PH_EDENIED ? PH_REFUSAL_SENDER : PH_REFUSAL_NONE;
-        ph_outcome_refuse(delivery, PH_BYTES(""), PH_BYTES(""), reason.text);
+        ph_outcome_refuse(delivery, PH_BYTES(""), PH_NO_ID, reason.text);
         return ph_fail(err, result, "%s", reason.text);
     }
     delivery->is_sender_checked = true;
-    delivery->verdict.is_sender_verified = !delivery->shared->options.allows_any_sender ||
-                                           ph_address_eq(delivery->sender, delivery->origin.account);
+    delivery->verdict.is_sender_verified =
+        !delivery->shared->options.allows_any_sender ||
+        ph_address_eq(delivery->sender, ph_delivery_name(delivery, delivery->origin.account));
     return PH_OK;
 }
 
@@ -45,7 +47,7 @@ bool ph_delivery_is_older(const struct ph_delivery *delivery, uint64_t age_us)
 }
 
 unsigned ph_delivery_prefetch_window(const struct ph_delivery *delivery, unsigned index,
-                                     struct ph_bytes out_users[PH_ACCOUNTS_PREFETCH_MAX])
+                                     struct ph_id out_users[PH_ACCOUNTS_PREFETCH_MAX])
 {
     unsigned count = 0;
     if (index % PH_ACCOUNTS_PREFETCH_MAX != 0) {
@@ -57,7 +59,20 @@ unsigned ph_delivery_prefetch_window(const struct ph_delivery *delivery, unsigne
     return count;
 }
 
-/* A user who was removed since RCPT has no mailbox, and the next holder of the name must not find this mail. */
+static void prefetch_users(const struct ph_delivery *delivery, unsigned index)
+{
+    struct ph_id users[PH_ACCOUNTS_PREFETCH_MAX];
+    struct ph_bytes names[PH_ACCOUNTS_PREFETCH_MAX];
+    const unsigned count = ph_delivery_prefetch_window(delivery, index, users);
+    for (unsigned i = 0; i < count; i++) {
+        names[i] = ph_delivery_name(delivery, users[i]);
+    }
+    if (count > 0) {
+        ph_accounts_prefetch(delivery->shared->options.accounts, names, count);
+    }
+}
+
+/* A user who was removed since RCPT has no mailbox. */
 int ph_intake_refresh(struct ph_delivery *delivery)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
@@ -65,8 +80,8 @@ int ph_intake_refresh(struct ph_delivery *delivery)
         return PH_OK;
     }
     for (unsigned i = 0; i < delivery->targets.count; i++) {
-        struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
-        ph_accounts_prefetch(options->accounts, users, ph_delivery_prefetch_window(delivery, i, users));
+        prefetch_users(delivery, i);
+        PH_TRY(ph_delivery_check_user(delivery, delivery->targets.list[i].target.user));
         PH_TRY(ph_user_check(options->accounts, delivery->targets.list[i].target.user, &delivery->error));
     }
     if (ph_delivery_is_older(delivery, PH_ID_AGE_MAX_US)) {
@@ -267,6 +282,15 @@ static void leave_out_delivered(struct ph_delivery *delivery)
     }
 }
 
+static void mark_delivered(struct ph_delivery *delivery, struct ph_bytes address)
+{
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
+    PH_LOCAL_ARENA(arena);
+    if (ph_user_canonical(accounts, address, &arena, &address, NULL) == PH_OK) {
+        ph_target_set_mark_loop(&delivery->targets, ph_user_id(accounts, address));
+    }
+}
+
 int ph_intake_check_loops(struct ph_delivery *delivery)
 {
     struct ph_bytes rest = delivery->header;
@@ -278,7 +302,7 @@ int ph_intake_check_loops(struct ph_delivery *delivery)
         if (ph_header_is(&field, names[0])) {
             received++;
         } else {
-            ph_target_set_mark_loop(&delivery->targets, ph_trace_read_delivered_to(field.value));
+            mark_delivered(delivery, ph_trace_read_delivered_to(field.value));
         }
     }
     if (received > delivery->shared->options.hops_max + (delivery->is_resumed ? 1 : 0)) {

@@ -13,17 +13,16 @@
 #include "delivery/policy/policy.h"
 
 /* Reports whether USER has no domain, and ADDRESS is that name in a local domain. */
-static bool is_name_in_local_domain(struct ph_accounts *accounts, struct ph_bytes user,
-                                    struct ph_bytes address)
+static bool is_name_in_local_domain(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes address)
 {
     struct ph_bytes local;
     struct ph_bytes domain;
-    return ph_address_split(address, &local, &domain) && ph_bytes_eq(local, user) &&
+    return ph_address_split(address, &local, &domain) && ph_bytes_eq(local, ph_user_name(accounts, user)) &&
            ph_domain_check(accounts, domain, NULL) == PH_OK;
 }
 
 /* Refuses an ADDRESS in a local domain that is isolated from USER's, or in a subdomain of one, which its DKIM key would sign. */
-static int check_isolation(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
+static int check_isolation(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes address,
                            struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_bytes domain = ph_domain_of(address);
@@ -37,8 +36,8 @@ static int check_isolation(struct ph_accounts *accounts, struct ph_bytes user, s
     }
     for (; domain.len > 0; domain = ph_bytes_from(domain, ph_bytes_find(domain, '.') + 1)) {
         const int result = ph_domain_check(accounts, domain, err);
-        if (result == PH_OK &&
-            ph_domains_are_apart(accounts, user, ph_address_join(PH_BYTES("*"), domain, arena))) {
+        if (result == PH_OK && ph_domains_are_apart(accounts, ph_user_name(accounts, user),
+                                                    ph_address_join(PH_BYTES("*"), domain, arena))) {
             return ph_fail(err, PH_EDENIED, "the sender address does not belong to this user");
         }
         if (result != PH_ENOTFOUND) {
@@ -48,7 +47,7 @@ static int check_isolation(struct ph_accounts *accounts, struct ph_bytes user, s
     return PH_OK;
 }
 
-int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
+int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_id user,
                     struct ph_bytes sender, struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_bytes canonical;
@@ -59,7 +58,8 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     struct ph_bytes base = ph_policy_base_address(canonical, subaddress_separator, arena);
     int rc = ph_address_respell(accounts, &canonical, arena, err);
     rc = rc == PH_OK ? ph_address_respell(accounts, &base, arena, err) : rc;
-    if (rc != PH_OK || ph_bytes_eq(canonical, user) || ph_bytes_eq(base, user)) {
+    if (rc != PH_OK || ph_id_eq(ph_user_id(accounts, canonical), user) ||
+        ph_id_eq(ph_user_id(accounts, base), user)) {
         return rc;
     }
     rc = check_isolation(accounts, user, canonical, arena, err);
@@ -87,7 +87,7 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     if (rc == PH_ENOTFOUND) {
         rc = ph_recipient_expand_sender(accounts, subaddress_separator, canonical, arena, &targets, err);
     }
-    if (rc == PH_OK && ph_bytes_eq(targets.owner, user)) {
+    if (rc == PH_OK && ph_id_eq(targets.owner, user)) {
         return PH_OK;
     }
     bool is_answer =
@@ -95,7 +95,7 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     return is_answer ? ph_fail(err, PH_EDENIED, "the sender address does not belong to this user") : rc;
 }
 
-static int check_strictly(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes sender,
+static int check_strictly(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes sender,
                           struct ph_arena *arena, struct ph_error *err)
 {
     return ph_address_eq(sender, ph_user_address(accounts, user, arena))
@@ -104,7 +104,7 @@ static int check_strictly(struct ph_accounts *accounts, struct ph_bytes user, st
                          "the sender must be the address that has logged in (smtp.strict_senders)");
 }
 
-int ph_deliveries_check_sender(struct ph_deliveries *deliveries, struct ph_bytes user, struct ph_bytes sender,
+int ph_deliveries_check_sender(struct ph_deliveries *deliveries, struct ph_id user, struct ph_bytes sender,
                                struct ph_arena *arena, struct ph_error *err)
 {
     const struct ph_deliveries_options *options = &deliveries->options;

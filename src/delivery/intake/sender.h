@@ -10,15 +10,15 @@
 #include "delivery/delivery.h"
 
 /* PH_OK; PH_EDENIED: the address is not USER's. Blocks in the store. */
-int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
+int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_id user,
                     struct ph_bytes sender, struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 /* The same, unless the configuration lets users send as anyone, or only under their own name. */
-int ph_deliveries_check_sender(struct ph_deliveries *deliveries, struct ph_bytes user, struct ph_bytes sender,
+int ph_deliveries_check_sender(struct ph_deliveries *deliveries, struct ph_id user, struct ph_bytes sender,
                                struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 
 struct ph_author {
     struct ph_deliveries *deliveries;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_arena *arena;
     struct ph_error *err;
     bool ignores_names; /* addresses in display names and comments are not checked */

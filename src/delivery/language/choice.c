@@ -17,11 +17,11 @@ static struct ph_bytes setting_of(struct ph_accounts *accounts, struct ph_bytes 
                        arena);
 }
 
-struct ph_bytes ph_language_of_user(struct ph_deliveries *deliveries, struct ph_bytes user,
+struct ph_bytes ph_language_of_user(struct ph_deliveries *deliveries, struct ph_id user,
                                     struct ph_arena *arena)
 {
     struct ph_accounts *accounts = deliveries->options.accounts;
-    return setting_of(accounts, ph_term_account(accounts, user, arena), arena);
+    return setting_of(accounts, ph_term_account(user, arena), arena);
 }
 
 /* A language whose catalog was removed counts as not set. */
@@ -44,7 +44,7 @@ static struct ph_bytes language_of(struct ph_deliveries *deliveries, struct ph_b
     if (ph_address_canonical_in_envelope(name, arena, &canonical, NULL) == PH_OK) {
         name = ph_policy_base_address(canonical, deliveries->options.subaddress_separator, arena);
     }
-    const struct ph_scope scope = ph_scope_of(accounts, name, name, arena);
+    const struct ph_scope scope = ph_scope_of(accounts, ph_user_id(accounts, name), name, arena);
     const struct ph_bytes own = usable_setting_of(deliveries, scope.terms[PH_SCOPE_USER], arena);
     return own.len > 0 ? own : usable_setting_of(deliveries, scope.terms[PH_SCOPE_DOMAIN], arena);
 }

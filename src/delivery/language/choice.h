@@ -9,11 +9,11 @@
 struct ph_catalogs *ph_deliveries_catalogs(struct ph_deliveries *deliveries);
 
 /* Returns the language that is set for USER personally, or nothing. */
-struct ph_bytes ph_language_of_user(struct ph_deliveries *deliveries, struct ph_bytes user,
+struct ph_bytes ph_language_of_user(struct ph_deliveries *deliveries, struct ph_id user,
                                     struct ph_arena *arena);
 
-/* Returns the language of READER, a user or an address, or of their domain. A stranger gets that of WRITER, which is the user, address
- * or "@domain" that the text is about. The site's comes last. Either may be empty. */
+/* Returns the language of READER, an address, or of its domain. A stranger gets that of WRITER, which is the address or "@domain"
+ * that the text is about. The site's comes last. Either may be empty. */
 struct ph_wording ph_wording_for(struct ph_deliveries *deliveries, struct ph_bytes reader,
                                  struct ph_bytes writer);
 

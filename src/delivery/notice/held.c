@@ -12,7 +12,7 @@ static bool is_due(struct ph_deliveries *deliveries, const struct ph_queue_messa
 {
     enum { SHARED_SLOTS = PH_HOLD_UNDELIVERABLE + 1 };
     const uint32_t slot = message->hold == PH_HOLD_LIMIT
-                              ? SHARED_SLOTS + (ph_hash_bytes(ph_bytes_str(message->user)) %
+                              ? SHARED_SLOTS + (ph_hash_bytes(ph_queue_user_id(message).text) %
                                                 (PH_HOLD_NOTICE_SLOTS - SHARED_SLOTS))
                               : (uint32_t)message->hold;
     const uint64_t now_us = ph_mono_us(deliveries->options.clock);
@@ -21,12 +21,12 @@ static bool is_due(struct ph_deliveries *deliveries, const struct ph_queue_messa
            atomic_compare_exchange_strong(&deliveries->hold_notices_us[slot], &next_us, now_us + INTERVAL_US);
 }
 
-static bool is_wanted(const struct ph_deliveries *deliveries, struct ph_bytes user)
+static bool is_wanted(const struct ph_deliveries *deliveries, struct ph_id user)
 {
     PH_LOCAL_ARENA(arena);
-    const bool is_off =
-        ph_bytes_eq(ph_policy_get(deliveries->options.accounts, PH_SETTING_HOLD_NOTICE, user, user, &arena),
-                    PH_BYTES("off"));
+    const bool is_off = ph_bytes_eq(ph_policy_get(deliveries->options.accounts, PH_SETTING_HOLD_NOTICE, user,
+                                                  ph_user_name(deliveries->options.accounts, user), &arena),
+                                    PH_BYTES("off"));
     return !is_off;
 }
 
@@ -40,7 +40,7 @@ void ph_deliveries_report_hold(struct ph_deliveries *deliveries, const struct ph
     const char *hostname = deliveries->options.hostname;
     const char *detail = message->origin.hold_text;
     char id[PH_UUID_TEXT_LEN + 1];
-    if (!is_wanted(deliveries, ph_bytes_str(message->user)) || !is_due(deliveries, message)) {
+    if (!is_wanted(deliveries, ph_queue_user_id(message)) || !is_due(deliveries, message)) {
         return;
     }
     struct ph_notice *notice = ph_notice_new(deliveries, message->origin.trace, "hold-notice", 1);

@@ -96,13 +96,14 @@ static int submit_answer(struct ph_deliveries *deliveries, struct ph_job *job, c
     return result;
 }
 
-int ph_letters_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_bytes owner,
+int ph_letters_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_id owner,
                       bool is_answer)
 {
     PH_LOCAL_ARENA(arena);
-    const struct ph_bytes domain = ph_arena_bytes(&arena, ph_domain_of(owner));
+    const struct ph_bytes name = ph_arena_bytes(&arena, ph_user_name(deliveries->options.accounts, owner));
+    const struct ph_bytes domain = ph_domain_of(name);
     const struct ph_owners owners = {
-        {ph_hash_bytes(owner),
+        {ph_hash_bytes(owner.text),
          ph_hash_bytes(ph_customer_of(deliveries->options.accounts, domain, &arena)) + 1},
         0};
     const int result = is_answer ? submit_answer(deliveries, job, &owners)
@@ -111,13 +112,12 @@ int ph_letters_submit(struct ph_deliveries *deliveries, struct ph_job *job, stru
         const char *what = is_answer ? "a vacation reply or notification" : "a quota warning";
         ph_log_event(deliveries->options.log, PH_LOG_INFO, "letter-dropped",
                      "%s was dropped: too many server-generated messages are queued", what);
-        ph_problem_raise(
-            deliveries->options.log,
-            &(struct ph_problem){PH_PROBLEM_NOTICES_DROPPED,
-                                 ph_arena_printf(&arena,
-                                                 "%s of %s was dropped, because too many were waiting", what,
-                                                 owner.len > 0 ? ph_arena_strdup(&arena, owner) : "the site"),
-                                 .domain = ph_arena_strdup(&arena, domain)});
+        ph_problem_raise(deliveries->options.log,
+                         &(struct ph_problem){
+                             PH_PROBLEM_NOTICES_DROPPED,
+                             ph_arena_printf(&arena, "%s of %s was dropped, because too many were waiting",
+                                             what, name.len > 0 ? ph_arena_strdup(&arena, name) : "the site"),
+                             .domain = ph_arena_strdup(&arena, domain)});
     }
     return result;
 }

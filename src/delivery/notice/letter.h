@@ -16,7 +16,7 @@ void ph_letters_stop(struct ph_deliveries *deliveries);
 bool ph_letters_are_ending(const struct ph_deliveries *deliveries);
 /* OWNER, a user or "@domain", takes turns with the others; empty means the site. IS_ANSWER: strangers can cause such a letter, so each
  * customer has a share of them. PH_EBUSY: there is no room. */
-int ph_letters_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_bytes owner,
+int ph_letters_submit(struct ph_deliveries *deliveries, struct ph_job *job, struct ph_id owner,
                       bool is_answer) PH_MUST_USE;
 
 /* Ends *DELIVERY, which has its recipients, with TEXT, and waits for it. For the letters' own thread. */

@@ -75,7 +75,7 @@ void ph_notice_put_daemon(struct ph_buf *out, const struct ph_wording *wording, 
 }
 
 /* What a script writes passes the check of a submission. A part that fails is left out. */
-void ph_notice_put_from(struct ph_buf *out, struct ph_deliveries *deliveries, struct ph_bytes user,
+void ph_notice_put_from(struct ph_buf *out, struct ph_deliveries *deliveries, struct ph_id user,
                         struct ph_bytes wanted, struct ph_bytes fallback, struct ph_arena *arena)
 {
     struct ph_mime_address_reader reader = ph_mime_addresses(wanted);
@@ -229,7 +229,7 @@ struct ph_notice *ph_notice_new(struct ph_deliveries *deliveries, const char *tr
 void ph_notice_send_later(struct ph_notice *notice)
 {
     if (ph_letters_submit(notice->deliveries, &notice->job,
-                          notice->origin.owner.len > 0 ? notice->origin.owner : notice->origin.account,
+                          ph_id_is_set(notice->origin.owner) ? notice->origin.owner : notice->origin.account,
                           true) != PH_OK) {
         free_notice(notice);
     }
@@ -249,7 +249,7 @@ struct ph_notice *ph_notice_add_report(struct ph_delivery *delivery, const char 
                                        const struct ph_delivery_recipient *about)
 {
     struct ph_notice *notice = ph_notice_add(delivery, event, 1);
-    notice->origin.owner = ph_arena_bytes(&notice->arena, ph_term_domain(about->local));
+    notice->origin.owner = ph_id_copy(&notice->arena, ph_owner_of_domain(about->local));
     notice->about = about;
     notice->origin.has_proven_recipient =
         ph_origin_proves_sender(delivery->origin.entry, delivery->verdict.is_sender_verified);
@@ -277,27 +277,28 @@ void ph_notices_end(struct ph_delivery *delivery, bool is_stored)
 /* ---- Notifications ---- */
 
 /* A notification can carry the text of the message, so the forwarding rules apply to it. PH_ECONFLICT: it is spam. */
-static int check_recipient(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
+static int check_recipient(struct ph_delivery *delivery, struct ph_id user, struct ph_bytes address)
 {
     struct ph_resolved resolved;
     enum ph_forwarding decision = PH_FORWARDING_ALLOWED;
+    const struct ph_bytes name = ph_delivery_name(delivery, user);
     PH_TRY(ph_delivery_resolve_for_user(delivery, address, false, &resolved));
-    if (user.len == 0) {
+    if (!ph_id_is_set(user)) {
         return PH_OK;
     }
     if (resolved.direct.len > 0) {
-        decision = ph_forwarding_decide(delivery, user, user, resolved.direct, true);
-    } else if (ph_address_is_of_other_customer(delivery->shared->options.accounts, user, resolved.local)) {
-        decision = ph_forwarding_decide(delivery, user, user, resolved.local, true);
+        decision = ph_forwarding_decide(delivery, user, name, resolved.direct, true);
+    } else if (ph_address_is_of_other_customer(delivery->shared->options.accounts, name, resolved.local)) {
+        decision = ph_forwarding_decide(delivery, user, name, resolved.local, true);
     }
     for (const struct ph_crossing *one = resolved.targets.crossings;
          one != NULL && decision == PH_FORWARDING_ALLOWED; one = one->next) {
-        decision = ph_forwarding_decide(delivery, user, user, one->target.address, true);
+        decision = ph_forwarding_decide(delivery, user, name, one->target.address, true);
     }
     for (unsigned i = 0; i < resolved.targets.outside_count && decision == PH_FORWARDING_ALLOWED; i++) {
         const struct ph_outside_target *outside = &resolved.targets.outside[i];
         decision = outside->is_routed ? decision
-                                      : ph_forwarding_decide(delivery, user, user, outside->address, true);
+                                      : ph_forwarding_decide(delivery, user, name, outside->address, true);
     }
     if (decision == PH_FORWARDING_ALLOWED) {
         return PH_OK;
@@ -309,7 +310,7 @@ static int check_recipient(struct ph_delivery *delivery, struct ph_bytes user, s
                    ph_forwarding_reason(decision));
 }
 
-static int check_recipients(struct ph_delivery *delivery, struct ph_bytes user,
+static int check_recipients(struct ph_delivery *delivery, struct ph_id user,
                             struct ph_sieve_strings addresses)
 {
     for (size_t i = 0; i < addresses.count; i++) {
@@ -355,8 +356,9 @@ int ph_notice_add_notification(struct ph_delivery *delivery, unsigned index,
     static const char *const importance[] = {"Importance: High\r\nX-Priority: 1\r\n",
                                              "Importance: Normal\r\n",
                                              "Importance: Low\r\nX-Priority: 5\r\n"};
-    const struct ph_bytes user = delivery->targets.list[index].target.user;
-    const struct ph_bytes checked = action->is_trusted ? PH_BYTES("") : user;
+    const struct ph_id user = delivery->targets.list[index].target.user;
+    const struct ph_bytes name = ph_delivery_name(delivery, user);
+    const struct ph_id checked = action->is_trusted ? PH_NO_ID : user;
     int result = check_recipients(delivery, checked, action->notify.to);
     result = result == PH_OK ? check_recipients(delivery, checked, action->notify.cc) : result;
     result = result == PH_OK ? check_recipients(delivery, checked, action->notify.bcc) : result;
@@ -370,12 +372,12 @@ int ph_notice_add_notification(struct ph_delivery *delivery, unsigned index,
     notice->kind = "notify";
     notice->target = (int)index;
     notice->origin.entry = PH_ENTRY_NOTIFY;
-    notice->origin.account = ph_arena_bytes(&notice->arena, user);
-    notice->sender = delivery->sender.len == 0 ? PH_BYTES("") : notice->origin.account;
-    ph_buf_printf(out, "Auto-Submitted: auto-notified; owner-email=\"%.*s\"\r\n", (int)user.len,
-                  (const char *)user.ptr);
+    notice->origin.account = ph_id_copy(&notice->arena, user);
+    notice->sender = delivery->sender.len == 0 ? PH_BYTES("") : ph_arena_bytes(&notice->arena, name);
+    ph_buf_printf(out, "Auto-Submitted: auto-notified; owner-email=\"%.*s\"\r\n", (int)name.len,
+                  (const char *)name.ptr);
     put_received(out, header);
-    ph_notice_put_from(out, delivery->shared, user, action->notify.from, user, &notice->arena);
+    ph_notice_put_from(out, delivery->shared, user, action->notify.from, name, &notice->arena);
     add_recipients(notice, "To", action->notify.to);
     add_recipients(notice, "Cc", action->notify.cc);
     add_recipients(notice, NULL, action->notify.bcc);
@@ -383,7 +385,7 @@ int ph_notice_add_notification(struct ph_delivery *delivery, unsigned index,
     ph_buf_bytes(out, action->notify.fields);
     ph_buf_str(out, importance[action->notify.importance == 1 ? 0 : action->notify.importance == 3 ? 2 : 1]);
     ph_buf_str(out, "MIME-Version: 1.0\r\n");
-    const struct ph_wording wording = ph_wording_for(delivery->shared, user, PH_BYTES(""));
+    const struct ph_wording wording = ph_wording_for(delivery->shared, name, PH_BYTES(""));
     const char *usual = ph_say(&wording, &notice->arena, PH_TEXT("A new message has arrived."), NULL);
     ph_notice_put_text(out, action->notify.body.ptr != NULL ? action->notify.body : ph_bytes_str(usual));
     return PH_OK;

@@ -53,7 +53,7 @@ void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_by
 /* Appends the From field of a report: MAILER-DAEMON at DOMAIN. */
 void ph_notice_put_daemon(struct ph_buf *out, const struct ph_wording *wording, const char *domain);
 /* Appends a From field with WANTED, a script's :from, if that is an address of USER, and otherwise with FALLBACK. May block. */
-void ph_notice_put_from(struct ph_buf *out, struct ph_deliveries *deliveries, struct ph_bytes user,
+void ph_notice_put_from(struct ph_buf *out, struct ph_deliveries *deliveries, struct ph_id user,
                         struct ph_bytes wanted, struct ph_bytes fallback, struct ph_arena *arena);
 /* Appends a Subject field with a script's TEXT, which may have encoded words. */
 void ph_notice_put_subject(struct ph_buf *out, struct ph_bytes text);

@@ -71,7 +71,7 @@ static struct ph_bytes fill(struct ph_buf *out, struct ph_bytes text, const stru
         } else if (take(&text, "{limit}")) {
             put_amount(out, letter, true);
         } else if (take(&text, "{user}")) {
-            ph_buf_bytes(out, letter->user);
+            ph_buf_bytes(out, letter->address);
         } else if (take(&text, "{{")) {
             ph_buf_byte(out, '{');
         } else if (take(&text, "}}")) {
@@ -100,7 +100,7 @@ static int check_placeholders(struct ph_bytes text, struct ph_error *err)
     const struct ph_quota quota = {.max = {PH_QUOTA_UNLIMITED, PH_QUOTA_UNLIMITED}};
     struct ph_buf ignored = PH_BUF(SIZE_MAX);
     const struct ph_bytes rest =
-        fill(&ignored, text, &(struct ph_quota_letter){.user = PH_BYTES(""), .quota = &quota});
+        fill(&ignored, text, &(struct ph_quota_letter){.address = PH_BYTES(""), .quota = &quota});
     ph_buf_fini(&ignored);
     if (rest.len == 0) {
         return PH_OK;
@@ -219,7 +219,7 @@ void ph_quota_letter_put(struct ph_buf *out, const struct ph_quota_template *tem
     PH_LOCAL_ARENA(arena);
     put_from(out, template->from, letter, &arena);
     ph_buf_str(out, "To: <");
-    ph_idna_put_address(out, letter->user);
+    ph_idna_put_address(out, letter->address);
     ph_buf_str(out, ">\r\nSubject: ");
     if (template->subject.len > 0) {
         (void)fill(&filled, template->subject, letter);

@@ -28,7 +28,7 @@ int ph_quota_template_check_text(struct ph_bytes text, struct ph_error *err) PH_
 struct ph_quota_letter {
     const char *hostname;
     uint64_t now_us;
-    struct ph_bytes user;
+    struct ph_bytes address; /* of the user */
     const struct ph_quota *quota;
     struct ph_wording wording;
 };

@@ -21,7 +21,7 @@ struct warning {
     char user[];
 };
 
-static int deliver(struct ph_deliveries *deliveries, struct ph_bytes user, struct ph_bytes text,
+static int deliver(struct ph_deliveries *deliveries, struct ph_id user, struct ph_bytes text,
                    struct ph_error *err)
 {
     const struct ph_target target = {user, PH_BYTES("INBOX")};
@@ -35,12 +35,12 @@ static int deliver(struct ph_deliveries *deliveries, struct ph_bytes user, struc
     return result;
 }
 
-static void log_warning(const struct ph_deliveries_options *options, struct ph_bytes user, unsigned percent,
+static void log_warning(const struct ph_deliveries_options *options, struct ph_id user, unsigned percent,
                         int result, const struct ph_error *err)
 {
     struct ph_log_line line;
     ph_log_begin(&line, options->log, result == PH_OK ? PH_LOG_INFO : PH_LOG_ERROR, "quota-warning");
-    ph_log_bytes(&line, "user", user);
+    ph_log_bytes(&line, "user", ph_user_name(options->accounts, user));
     ph_log_u64(&line, "percent", percent);
     if (result != PH_OK) {
         ph_log_error(&line, err);
@@ -64,7 +64,8 @@ static void warn(struct ph_job *job)
     struct warning *warning = (struct warning *)job;
     const struct ph_deliveries_options *options = &warning->deliveries->options;
     const struct ph_access access = {.is_administrator = true};
-    struct ph_bytes user = ph_bytes_of(warning->user, warning->user_len);
+    struct ph_id user = ph_id_stored(ph_bytes_of(warning->user, warning->user_len));
+    const struct ph_bytes name = ph_user_name(options->accounts, user);
     struct ph_quota quota = {0};
     struct ph_error err = {0};
     if (ph_letters_are_ending(warning->deliveries)) {
@@ -75,9 +76,9 @@ static void warn(struct ph_job *job)
     if (result != PH_OK || ph_quota_warning(options->mailboxes, &quota) > 0) {
         struct ph_buf text = PH_BUF(SIZE_MAX); /* the template's length is limited */
         if (result == PH_OK) {
-            const struct ph_quota_letter letter = {options->hostname, ph_real_us(options->clock), user,
+            const struct ph_quota_letter letter = {options->hostname, ph_real_us(options->clock), name,
                                                    &quota,
-                                                   ph_wording_for(warning->deliveries, user, PH_BYTES(""))};
+                                                   ph_wording_for(warning->deliveries, name, PH_BYTES(""))};
             const struct ph_quota_template template = template_of(warning->deliveries);
             ph_quota_letter_put(&text, &template, &letter);
             result = deliver(warning->deliveries, user, ph_buf_view(&text), &err);
@@ -89,15 +90,15 @@ static void warn(struct ph_job *job)
 }
 
 /* On a thread of the store. */
-static void crossed(void *ctx, struct ph_bytes user, unsigned percent)
+static void crossed(void *ctx, struct ph_id user, unsigned percent)
 {
     (void)percent;
     struct ph_deliveries *deliveries = ctx;
-    struct warning *warning = ph_alloc(sizeof *warning + user.len);
+    struct warning *warning = ph_alloc(sizeof *warning + user.text.len);
     warning->job.run = warn;
     warning->deliveries = deliveries;
-    warning->user_len = user.len;
-    memcpy(warning->user, user.ptr, user.len);
+    warning->user_len = user.text.len;
+    memcpy(warning->user, user.text.ptr, user.text.len);
     if (ph_letters_submit(deliveries, &warning->job, user, false) != PH_OK) {
         free(warning);
     }

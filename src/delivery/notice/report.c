@@ -106,8 +106,9 @@ static void put_report(struct ph_notice *notice, const struct ph_delivery *deliv
 struct ph_wording ph_report_wording(const struct ph_delivery *delivery,
                                     const struct ph_delivery_recipient *about)
 {
-    const struct ph_bytes reader =
-        ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) ? delivery->origin.account : delivery->sender;
+    const struct ph_bytes reader = ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN)
+                                       ? ph_delivery_name(delivery, delivery->origin.account)
+                                       : delivery->sender;
     return ph_wording_for(delivery->shared, reader, ph_term_domain(about->local));
 }
 

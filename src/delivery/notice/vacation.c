@@ -26,7 +26,8 @@ struct ph_vacation_answer {
     struct ph_vacation_answer *next;
     struct ph_deliveries *deliveries;
     struct ph_arena arena; /* has all that follows */
-    struct ph_bytes user;
+    struct ph_id user;
+    struct ph_bytes name;    /* the user's own address */
     struct ph_bytes address; /* of his, as the sender wrote it */
     struct ph_bytes sender;
     struct ph_original original;
@@ -46,7 +47,7 @@ struct ph_vacation_answer {
 
 static void write_answer(struct ph_job *job);
 
-static struct ph_vacation_answer *note(struct ph_delivery *delivery, int target, struct ph_bytes user,
+static struct ph_vacation_answer *note(struct ph_delivery *delivery, int target, struct ph_id user,
                                        struct ph_bytes address, struct ph_bytes header)
 {
     struct ph_vacation_answer *answer = ph_zalloc(sizeof *answer);
@@ -54,7 +55,8 @@ static struct ph_vacation_answer *note(struct ph_delivery *delivery, int target,
     answer->job.run = write_answer;
     answer->deliveries = delivery->shared;
     answer->target = target;
-    answer->user = ph_arena_bytes(&answer->arena, user);
+    answer->user = ph_id_copy(&answer->arena, user);
+    answer->name = ph_delivery_name(delivery, answer->user);
     answer->trace = ph_arena_strdup(&answer->arena, ph_bytes_str(delivery->origin.by.trace));
     answer->address = ph_arena_bytes(&answer->arena, address);
     answer->sender = ph_arena_bytes(&answer->arena, delivery->sender);
@@ -70,8 +72,8 @@ static bool is_answerable(const struct ph_delivery *delivery)
            !ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC) && !delivery->verdict.spam.is_spam;
 }
 
-/* Returns the first of :addresses that LISTED has, else USER if it has that, else nothing. */
-static struct ph_bytes find_named(const struct ph_listed *listed, struct ph_bytes user,
+/* Returns the first of :addresses that LISTED has, else OWN if it has that, else nothing. */
+static struct ph_bytes find_named(const struct ph_listed *listed, struct ph_bytes own,
                                   struct ph_sieve_strings addresses)
 {
     for (size_t i = 0; i < addresses.count; i++) {
@@ -79,7 +81,7 @@ static struct ph_bytes find_named(const struct ph_listed *listed, struct ph_byte
             return addresses.items[i];
         }
     }
-    return ph_original_is_listed(listed, user) ? user : (struct ph_bytes){0};
+    return ph_original_is_listed(listed, own) ? own : (struct ph_bytes){0};
 }
 
 void ph_vacations_add(struct ph_delivery *delivery, unsigned index, struct ph_bytes recipient,
@@ -95,7 +97,8 @@ void ph_vacations_add(struct ph_delivery *delivery, unsigned index, struct ph_by
     }
     const struct ph_listed *listed = ph_original_listed(header, &delivery->lookup);
     const struct ph_bytes named =
-        find_named(listed, delivery->targets.list[index].target.user, action->vacation.addresses);
+        find_named(listed, ph_delivery_name(delivery, delivery->targets.list[index].target.user),
+                   action->vacation.addresses);
     const bool has_recipient = ph_original_is_listed(listed, recipient);
     ph_arena_reset(&delivery->lookup);
     if (!has_recipient && named.len == 0) {
@@ -117,7 +120,7 @@ void ph_vacations_add(struct ph_delivery *delivery, unsigned index, struct ph_by
 static int owner_target(const struct ph_delivery *delivery, const struct ph_delivery_recipient *recipient)
 {
     for (unsigned i = 0; i < recipient->target_count; i++) {
-        if (ph_bytes_eq(delivery->targets.list[recipient->targets[i]].target.user, recipient->owner)) {
+        if (ph_id_eq(delivery->targets.list[recipient->targets[i]].target.user, recipient->owner)) {
             return (int)recipient->targets[i];
         }
     }
@@ -137,7 +140,7 @@ void ph_vacations_prepare(struct ph_delivery *delivery)
     ph_arena_init(&arena, 0);
     for (unsigned i = 0; i < delivery->recipient_count && count < ANSWERS_MAX; i++) {
         const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
-        if (recipient->owner.len == 0 || !ph_vacation_is_on(mailboxes, recipient->owner) ||
+        if (!ph_id_is_set(recipient->owner) || !ph_vacation_is_on(mailboxes, recipient->owner) ||
             ph_delivery_recipient_result(delivery, i) != PH_OK) {
             continue;
         }
@@ -191,7 +194,7 @@ static void put_letter(struct ph_buf *out, struct ph_vacation_answer *answer,
         subject = ph_buf_view(&automatic);
     }
     if (text.len == 0 && vacation->html.len == 0) {
-        const struct ph_wording wording = ph_wording_for(answer->deliveries, answer->user, PH_BYTES(""));
+        const struct ph_wording wording = ph_wording_for(answer->deliveries, answer->name, PH_BYTES(""));
         const char *usual =
             ph_say(&wording, &answer->arena,
                    PH_TEXT("I am out of the office and will read your message when I return."), NULL);
@@ -228,16 +231,16 @@ static void put_letter(struct ph_buf *out, struct ph_vacation_answer *answer,
     ph_buf_fini(&automatic);
 }
 
-/* Who it goes to, by the name that all his addresses mean: one person, and another than the one who is away. */
+/* Who it goes to, by the id that all his addresses mean: one person, and another than the one who is away. */
 static bool find_reader(const struct ph_vacation_answer *answer, const struct ph_delivery *delivery,
                         struct ph_bytes *out_reader)
 {
     const struct ph_delivery_recipient *sender = &delivery->recipients[0];
-    *out_reader = sender->owner;
+    *out_reader = sender->owner.text;
     if (out_reader->len == 0 && sender->target_count == 0 && sender->remote_count == 1) {
         *out_reader = sender->remotes[0].remote->key;
     }
-    return out_reader->len > 0 && !ph_bytes_eq(*out_reader, answer->user);
+    return out_reader->len > 0 && !ph_id_eq(sender->owner, answer->user);
 }
 
 static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacation *vacation,
@@ -255,7 +258,7 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
     int result = ph_sender_check(options->accounts, options->subaddress_separator, answer->user,
                                  answer->address, &answer->arena, err);
     if (result == PH_EDENIED && answer->is_named) {
-        answer->address = answer->user;
+        answer->address = ph_user_name(options->accounts, answer->user);
         result = PH_OK;
     }
     /* Nobody answers an answer: it has no sender. */
@@ -295,7 +298,7 @@ static void log_answer(const struct ph_vacation_answer *answer, int result, cons
                  : is_elsewhere  ? PH_LOG_DEBUG
                                  : PH_LOG_ERROR,
                  "vacation-answer");
-    ph_log_bytes(&line, "user", answer->user);
+    ph_log_bytes(&line, "user", answer->name);
     ph_log_bytes(&line, "to", answer->sender);
     if (result != PH_OK) {
         ph_log_error(&line, err);

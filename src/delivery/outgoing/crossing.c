@@ -35,11 +35,11 @@ bool ph_crossing_is_stopped(void *ctx, struct ph_bytes source, struct ph_bytes a
 }
 
 /* USER has the script that names the address, or is empty. */
-static int decide(struct ph_delivery *delivery, struct ph_bytes user, const struct ph_outside_target *target,
+static int decide(struct ph_delivery *delivery, struct ph_id user, const struct ph_outside_target *target,
                   bool *out_is_stopped)
 {
-    const bool is_script = user.len > 0 && target->forwarder.len == 0;
-    const struct ph_bytes sender = user.len > 0 ? user : delivery->origin.account;
+    const bool is_script = ph_id_is_set(user) && !ph_id_is_set(target->forwarder);
+    const struct ph_id sender = ph_id_is_set(user) ? user : delivery->origin.account;
     struct ph_queue_message message = {0};
     const bool is_allowed =
         ph_forwarding_decide(delivery, is_script ? user : target->forwarder, target->source, target->address,
@@ -52,8 +52,8 @@ static int decide(struct ph_delivery *delivery, struct ph_bytes user, const stru
     return PH_OK;
 }
 
-int ph_crossings_decide(struct ph_delivery *delivery, struct ph_bytes user,
-                        const struct ph_crossing *crossings, bool *out_has_stopped)
+int ph_crossings_decide(struct ph_delivery *delivery, struct ph_id user, const struct ph_crossing *crossings,
+                        bool *out_has_stopped)
 {
     struct ph_outgoing *outgoing = &delivery->outgoing;
     struct ph_bytes stopped = {0}; /* a source */
@@ -81,7 +81,8 @@ int ph_crossings_decide(struct ph_delivery *delivery, struct ph_bytes user,
 static bool leaves_sender(const struct ph_delivery *delivery, const struct ph_delivery_recipient *recipient)
 {
     return !recipient->is_direct && !recipient->is_removed && recipient->rejection == NULL &&
-           ph_address_is_of_other_customer(delivery->shared->options.accounts, delivery->origin.account,
+           ph_address_is_of_other_customer(delivery->shared->options.accounts,
+                                           ph_delivery_name(delivery, delivery->origin.account),
                                            recipient->local);
 }
 
@@ -100,6 +101,7 @@ static int admit_named(struct ph_delivery *delivery)
     PH_TRY(count == 0 ? PH_OK : ph_sending_take(delivery, delivery->origin.account, count, &limit));
     for (unsigned i = 0; limit != NULL && i < delivery->recipient_count; i++) {
         if (leaves_sender(delivery, &delivery->recipients[i])) {
+            PH_TRY(ph_delivery_check_address(delivery, &delivery->recipients[i]));
             ph_remotes_make_direct(delivery, &delivery->recipients[i]);
             delivery->outgoing.has_stopped = true;
         }
@@ -109,11 +111,12 @@ static int admit_named(struct ph_delivery *delivery)
 
 static int apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient *recipient)
 {
+    PH_TRY(ph_delivery_check_address(delivery, recipient));
     for (bool has_stopped = true; has_stopped;) {
         struct ph_resolved resolved;
         int result = ph_delivery_resolve(delivery, recipient->address, false, &resolved, &delivery->error);
         result = result == PH_OK
-                     ? ph_crossings_decide(delivery, PH_BYTES(""), resolved.targets.crossings, &has_stopped)
+                     ? ph_crossings_decide(delivery, PH_NO_ID, resolved.targets.crossings, &has_stopped)
                      : result;
         ph_arena_reset(&delivery->lookup);
         PH_TRY(result);
@@ -147,7 +150,8 @@ bool ph_crossings_leave_sender(const struct ph_delivery *delivery)
         return false;
     }
     for (unsigned i = 0; i < delivery->targets.count; i++) {
-        if (ph_domains_are_apart(accounts, delivery->origin.account, delivery->targets.list[i].target.user)) {
+        if (ph_domains_are_apart(accounts, ph_delivery_name(delivery, delivery->origin.account),
+                                 ph_delivery_name(delivery, delivery->targets.list[i].target.user))) {
             return true;
         }
     }

@@ -18,8 +18,8 @@ bool ph_crossing_is_stopped(void *ctx, struct ph_bytes source, struct ph_bytes a
 /* Decides for all recipients. Call it before ph_forwarding_apply. */
 int ph_crossings_apply(struct ph_delivery *delivery) PH_MUST_USE;
 /* Decides for the mappings that a redirect of USER leads through. If any is stopped, the redirect must be resolved again. */
-int ph_crossings_decide(struct ph_delivery *delivery, struct ph_bytes user,
-                        const struct ph_crossing *crossings, bool *out_has_stopped) PH_MUST_USE;
+int ph_crossings_decide(struct ph_delivery *delivery, struct ph_id user, const struct ph_crossing *crossings,
+                        bool *out_has_stopped) PH_MUST_USE;
 
 /* Reports whether a user submitted the message, and another customer gets a copy. */
 bool ph_crossings_leave_sender(const struct ph_delivery *delivery);

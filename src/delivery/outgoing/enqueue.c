@@ -9,6 +9,7 @@
 #include "account/address.h"
 #include "base/local.h"
 #include "base/utf8.h"
+#include "delivery/expand/holders.h"
 #include "delivery/notice/notice.h"
 #include "delivery/outgoing/owner.h"
 #include "delivery/policy/rules.h"
@@ -68,10 +69,34 @@ static void describe_origin(const struct ph_delivery *delivery, struct ph_queue_
     message->marks |= delivery->outgoing.has_stopped ? PH_QUEUE_ROUTED | PH_QUEUE_CROSSING : 0U;
 }
 
+/* Keeps the holders of the addresses that may be local when MESSAGE leaves the queue. */
+static void find_holders(struct ph_delivery *delivery, struct ph_queue_message *message)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    const struct ph_queue_message *resumed = delivery->outgoing.resumed;
+    const struct ph_bytes sender = ph_bytes_str(message->sender);
+    if (resumed != NULL && strcmp(resumed->sender, message->sender) == 0) {
+        message->sender_holder = resumed->sender_holder;
+    } else if (strcmp(message->sender, message->user) == 0) {
+        message->sender_holder = ph_bytes_eq(message->user_id.text, sender) ? PH_NO_ID : message->user_id;
+    } else if (!ph_srs_is_address(sender)) {
+        message->sender_holder =
+            ph_holder_of(options->accounts, options->subaddress_separator, sender, &delivery->arena);
+    }
+    for (unsigned i = 0; ph_delivery_needs_resuming(message) && i < message->recipient_count; i++) {
+        struct ph_queue_recipient *recipient = &message->recipients[i];
+        PH_LOCAL_ARENA(arena);
+        const struct ph_id holder = ph_holder_of(options->accounts, options->subaddress_separator,
+                                                 ph_bytes_str(recipient->address), &arena);
+        recipient->holder = ph_id_is_set(holder) ? ph_id_copy(&delivery->arena, holder) : PH_NO_ID;
+    }
+}
+
 static void note_hold(struct ph_delivery *delivery, const struct ph_queue_message *message)
 {
     struct ph_held_message held = {*message, delivery->outgoing.held};
     held.message.user = ph_queue_owner(message);
+    held.message.user_id = ph_queue_owner_id(message);
     held.message.recipients = NULL;
     delivery->outgoing.held = ph_arena_copy(&delivery->arena, &held, sizeof held);
 }
@@ -105,6 +130,7 @@ int ph_enqueue_message(struct ph_delivery *delivery, struct ph_queue_message *me
     struct ph_queue *queue = delivery->shared->options.sending.queue;
     const struct ph_uuid *id = ph_arena_copy(&delivery->arena, &message->id, sizeof message->id);
     describe_origin(delivery, message);
+    find_holders(delivery, message);
     const char *reason = message->is_held ? hold_reason(delivery, message) : NULL;
     if (message->is_held && message->hold != PH_HOLD_ACCOUNT) {
         note_hold(delivery, message);
@@ -176,16 +202,16 @@ int ph_enqueue_is_sender_unproven(struct ph_delivery *delivery, bool *out_is_unp
 }
 
 /* An owner without a domain uses that of the first local recipient. */
-static struct ph_bytes srs_domain(const struct ph_delivery *delivery, struct ph_bytes owner)
+static struct ph_bytes srs_domain(const struct ph_delivery *delivery, struct ph_id owner)
 {
-    struct ph_bytes domain = ph_term_domain(owner);
+    struct ph_bytes domain = ph_term_domain(ph_delivery_name(delivery, owner));
     for (unsigned i = 0; domain.len == 0 && i < delivery->recipient_count; i++) {
         domain = ph_term_domain(delivery->recipients[i].local);
     }
     return domain.len > 0 ? ph_bytes_from(domain, 1) : ph_bytes_str(delivery->shared->options.hostname);
 }
 
-int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_bytes owner, enum ph_sender_use use,
+int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_id owner, enum ph_sender_use use,
                       const char **out_sender)
 {
     const bool is_proven = ph_delivery_has(delivery, PH_ORIGIN_RELAYS) && use != PH_SENDER_EDITED;
@@ -236,7 +262,8 @@ static struct ph_owned_copies new_copies(struct ph_delivery *delivery)
     const struct ph_outgoing *outgoing = &delivery->outgoing;
     struct ph_arena *arena = &delivery->arena;
     return (struct ph_owned_copies){
-        .envelope = {.user = ph_arena_strdup(arena, delivery->origin.account),
+        .envelope = {.user = ph_arena_strdup(arena, ph_delivery_name(delivery, delivery->origin.account)),
+                     .user_id = delivery->origin.account,
                      .envelope_id = or_empty(outgoing->envelope_id),
                      .ret = outgoing->ret,
                      .is_8bit = outgoing->is_8bit,
@@ -265,10 +292,9 @@ static void add_copies(struct ph_delivery *delivery, enum way way, bool with_sus
             if (link->remote->is_listed || link->is_routed != (way == ROUTED)) {
                 continue;
             }
-            const struct ph_bytes owner =
-                way == MAPPED
-                    ? ph_owner_of_target(delivery, delivery->origin.account, link->forwarder, link->source)
-                    : copies->owner;
+            const struct ph_id owner = way == MAPPED ? ph_owner_of_target(delivery, delivery->origin.account,
+                                                                          link->forwarder, link->source)
+                                                     : copies->owner;
             if (!with_suspended && ph_owner_is_suspended(delivery, owner)) {
                 continue;
             }
@@ -279,7 +305,7 @@ static void add_copies(struct ph_delivery *delivery, enum way way, bool with_sus
                                         way == DIRECT ? delivery->origin.account : link->forwarder,
                                         .reason = way == ROUTED ? "it has a route" : NULL},
                                        owner,
-                                       link->remote->is_counted && ph_bytes_eq(owner, link->forwarder)};
+                                       link->remote->is_counted && ph_id_eq(owner, link->forwarder)};
         }
     }
 }
@@ -318,11 +344,11 @@ static int admit_own(struct ph_delivery *delivery, struct ph_owned_copies *copie
     struct ph_outgoing *outgoing = &delivery->outgoing;
     const unsigned delayed = outgoing->is_admitted ? 0 : outgoing->left_in_queue;
     unsigned count = delayed;
-    if (delivery->origin.account.len > 0 && !ph_delivery_has(delivery, PH_ORIGIN_LIMITED)) {
+    if (ph_id_is_set(delivery->origin.account) && !ph_delivery_has(delivery, PH_ORIGIN_LIMITED)) {
         return PH_OK;
     }
     for (unsigned i = 0; i < copies->count; i++) {
-        count += ph_bytes_eq(copies->list[i].owner, copies->owner) ? 1 : 0;
+        count += ph_id_eq(copies->list[i].owner, copies->owner) ? 1 : 0;
     }
     const int result = ph_owner_admit(delivery, copies->owner, count, &copies->envelope);
     outgoing->limit = copies->envelope.hold == PH_HOLD_LIMIT ? copies->envelope.origin.hold_text : NULL;

@@ -7,7 +7,7 @@
 #include "delivery/outgoing/owner.h"
 #include "delivery/policy/policy.h"
 
-enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_bytes user,
+enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_id user,
                                         struct ph_bytes source, struct ph_bytes address, bool is_script)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
@@ -20,7 +20,7 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
     if (ph_directory_refuses(options->accounts, user, &delivery->lookup)) {
         return PH_FORWARDING_DISABLED;
     }
-    if (user.len > 0 &&
+    if (ph_id_is_set(user) &&
         !ph_policy_may_forward(options->accounts, user, address, is_allowed, &delivery->lookup)) {
         return PH_FORWARDING_BANNED;
     }
@@ -33,7 +33,7 @@ enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_
     const struct ph_bytes mode =
         ph_policy_get(options->accounts, PH_SETTING_SPAM_FORWARDING, user, source, &delivery->lookup);
     const bool is_sent =
-        user.len > 0 ? ph_bytes_eq(mode, PH_BYTES("always")) : !ph_bytes_eq(mode, PH_BYTES("never"));
+        ph_id_is_set(user) ? ph_bytes_eq(mode, PH_BYTES("always")) : !ph_bytes_eq(mode, PH_BYTES("never"));
     return is_sent ? PH_FORWARDING_ALLOWED : PH_FORWARDING_SPAM;
 }
 
@@ -52,7 +52,7 @@ const char *ph_forwarding_reason(enum ph_forwarding decision)
 
 /* The list has room for it. MARK is the `named_by` of the targets that it has. */
 static void add_target(struct ph_delivery *delivery, struct ph_delivery_recipient *recipient, unsigned mark,
-                       struct ph_bytes user)
+                       struct ph_id user)
 {
     const unsigned index = ph_delivery_keep_target(delivery, &(struct ph_target){user, PH_BYTES("INBOX")});
     if (delivery->targets.list[index].named_by != mark) {
@@ -64,10 +64,10 @@ static void add_target(struct ph_delivery *delivery, struct ph_delivery_recipien
 /* Counts a forward for its user, and reports whether it exceeds their limits. The origin's own copies are counted in enqueue.c. */
 static int check_limit(struct ph_delivery *delivery, const struct ph_remote_link *link, bool *out_is_over)
 {
-    const struct ph_bytes user = link->forwarder;
-    if (user.len == 0 || link->is_routed || link->remote->is_listed || link->remote->is_counted ||
-        ph_bytes_eq(user, delivery->origin.owner) ||
-        !ph_bytes_eq(user, ph_owner_of_target(delivery, PH_BYTES(""), user, link->source))) {
+    const struct ph_id user = link->forwarder;
+    if (!ph_id_is_set(user) || link->is_routed || link->remote->is_listed || link->remote->is_counted ||
+        ph_id_eq(user, delivery->origin.owner) ||
+        !ph_id_eq(user, ph_owner_of_target(delivery, PH_NO_ID, user, link->source))) {
         *out_is_over = false;
         return PH_OK;
     }
@@ -100,11 +100,10 @@ static int apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient *
             }
         } else {
             ph_outcome_add(delivery,
-                           (struct ph_outcome){"withheld", recipient->address, link.forwarder,
-                                               .recipient = link.remote->address,
-                                               .reason = ph_forwarding_reason(decision),
-                                               .owner = ph_owner_of_target(delivery, PH_BYTES(""),
-                                                                           link.forwarder, link.source)});
+                           (struct ph_outcome){
+                               "withheld", recipient->address, link.forwarder,
+                               .recipient = link.remote->address, .reason = ph_forwarding_reason(decision),
+                               .owner = ph_owner_of_target(delivery, PH_NO_ID, link.forwarder, link.source)});
         }
         if (!has_changed) {
             has_changed = true;
@@ -116,7 +115,7 @@ static int apply_to(struct ph_delivery *delivery, struct ph_delivery_recipient *
                 delivery->targets.list[targets[k]].named_by = mark;
             }
         }
-        if (link.forwarder.len > 0) {
+        if (ph_id_is_set(link.forwarder)) {
             add_target(delivery, recipient, mark, link.forwarder);
         }
     }

@@ -35,13 +35,14 @@ struct journals {
     enum ph_rule_author author; /* of the settings that are looked up */
 };
 
-static struct journal *journal_of(struct journals *journals, struct ph_bytes user, struct ph_bytes address)
+static struct journal *journal_of(struct journals *journals, struct ph_id user, struct ph_bytes address)
 {
     struct ph_delivery *delivery = journals->delivery;
     const struct ph_bytes setting =
-        user.len + address.len == 0 ? PH_BYTES("")
-                                    : ph_policy_journal(delivery->shared->options.accounts, journals->author,
-                                                        user, address, &delivery->lookup);
+        !ph_id_is_set(user) && address.len == 0
+            ? PH_BYTES("")
+            : ph_policy_journal(delivery->shared->options.accounts, journals->author, user, address,
+                                &delivery->lookup);
     struct journal **link = &journals->first;
     if (setting.len == 0) {
         return NULL;
@@ -64,7 +65,7 @@ static struct journal *journal_of_represented(struct journals *journals, struct 
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_targets targets;
     if (!ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) || address.len == 0 ||
-        ph_address_eq(address, delivery->origin.account) ||
+        ph_address_eq(address, ph_delivery_name(delivery, delivery->origin.account)) ||
         ph_recipient_expand_sender(options->accounts, options->subaddress_separator, address,
                                    &delivery->lookup, &targets, &(struct ph_error){0}) != PH_OK) {
         return NULL;
@@ -84,8 +85,8 @@ static bool is_released_crossing(const struct ph_delivery *delivery)
 static void add_sender(struct journals *journals)
 {
     struct ph_delivery *delivery = journals->delivery;
-    const struct ph_bytes account =
-        delivery->origin.entry == PH_ENTRY_SENDMAIL ? PH_BYTES("") : delivery->origin.account;
+    const struct ph_id account =
+        delivery->origin.entry == PH_ENTRY_SENDMAIL ? PH_NO_ID : delivery->origin.account;
     struct ph_bytes sender = PH_BYTES("@"); /* in no domain, so only the site's journal applies */
     if (!ph_delivery_has(delivery, PH_ORIGIN_RELAYS) || is_released_crossing(delivery)) {
         return;
@@ -94,10 +95,10 @@ static void add_sender(struct journals *journals)
     const struct ph_delivery_recipient *about = delivery->outgoing.about;
     struct journal *own[] = {about != NULL ? journal_of(journals, about->owner, about->local)
                                            : journal_of(journals, account, PH_BYTES("")),
-                             about != NULL || ph_bytes_eq(sender, account) ||
-                                     (account.len > 0 && delivery->sender.len == 0)
+                             about != NULL || ph_bytes_eq(sender, ph_delivery_name(delivery, account)) ||
+                                     (ph_id_is_set(account) && delivery->sender.len == 0)
                                  ? NULL
-                                 : journal_of(journals, PH_BYTES(""), sender),
+                                 : journal_of(journals, PH_NO_ID, sender),
                              journal_of_represented(journals, delivery->sender),
                              journal_of_represented(journals, ph_bytes_str(delivery->origin.by.from))};
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
@@ -120,18 +121,18 @@ static void put_line(struct journal *journal, struct ph_bytes destination, const
 }
 
 /* An alias belongs to its own domain, whoever gets its mail. Only a user of that domain can exempt it. */
-static struct journal *journal_of_domain(struct journals *journals, struct ph_bytes owner,
+static struct journal *journal_of_domain(struct journals *journals, struct ph_id owner,
                                          struct ph_bytes address)
 {
-    const struct ph_bytes domain = ph_domain_of(owner);
+    const struct ph_bytes domain = ph_domain_of(ph_delivery_name(journals->delivery, owner));
     const bool is_owners = domain.len == 0 || ph_bytes_eq(domain, ph_domain_of(address));
-    return journal_of(journals, is_owners ? owner : PH_BYTES(""), address);
+    return journal_of(journals, is_owners ? owner : PH_NO_ID, address);
 }
 
 /* Lists DESTINATION, which is reached by the address VIA, in the journals of the sender, of VIA and of USER. HOLDER is the local
  * address that is DESTINATION, or that names it. */
 static void add_line(struct journals *journals, struct ph_bytes destination,
-                     const struct ph_delivery_recipient *via, const char *how, struct ph_bytes user,
+                     const struct ph_delivery_recipient *via, const char *how, struct ph_id user,
                      struct ph_bytes holder)
 {
     const struct ph_delivery *delivery = journals->delivery;
@@ -140,20 +141,21 @@ static void add_line(struct journals *journals, struct ph_bytes destination,
     const struct journal *of_domain =
         via == NULL ? NULL : journal_of_domain(journals, via->owner, via->local);
     const struct journal *of_user = journal_of(journals, user, PH_BYTES(""));
+    const struct ph_bytes name = ph_delivery_name(delivery, user);
+    const struct ph_bytes submitter = ph_delivery_name(delivery, delivery->origin.account);
     /* The account of a local program has no domain. */
-    const struct ph_bytes author =
-        ph_domain_of(delivery->origin.account).len > 0 ? delivery->origin.account : delivery->sender;
-    const struct journal *of_holder = user.len > 0 && !ph_domains_are_apart(accounts, user, holder)
+    const struct ph_bytes author = ph_domain_of(submitter).len > 0 ? submitter : delivery->sender;
+    const struct journal *of_holder = ph_id_is_set(user) && !ph_domains_are_apart(accounts, name, holder)
                                           ? of_user
-                                          : journal_of(journals, PH_BYTES(""), holder);
+                                          : journal_of(journals, PH_NO_ID, holder);
     for (struct journal *journal = journals->first; journal != NULL; journal = journal->next) {
         const bool has_address = via != NULL && (journal == of_address || journal == of_domain);
         if (!journal->has_sender && !has_address && journal != of_user) {
             continue;
         }
-        const struct ph_bytes reader = has_address ? via->local : journal->has_sender ? author : user;
+        const struct ph_bytes reader = has_address ? via->local : journal->has_sender ? author : name;
         if (journal == of_holder || !ph_domains_are_apart(accounts, reader, holder)) {
-            put_line(journal, destination, how, via != NULL ? via->address : user);
+            put_line(journal, destination, how, via != NULL ? via->address : name);
         } else if (via != NULL && journal->hidden != via) {
             journal->hidden = via;
             put_line(journal, via->address, "", via->address);
@@ -187,7 +189,7 @@ struct ph_passed_address *ph_journal_keep_passed(struct ph_delivery *delivery,
     for (const struct ph_passed_address *one = targets->passed; one != NULL; one = one->next) {
         const struct ph_passed_address kept = {
             ph_arena_bytes(arena, one->address),
-            ph_arena_bytes(arena, one->user.len > 0 ? one->user : targets->owner), list};
+            ph_id_copy(arena, ph_id_is_set(one->user) ? one->user : targets->owner), list};
         list = ph_arena_copy(arena, &kept, sizeof kept);
     }
     return list;
@@ -209,29 +211,31 @@ static void add_recipients(struct journals *journals)
             continue;
         }
         if (recipient->is_discarded) {
-            add_line(journals, recipient->address, recipient, "", PH_BYTES(""), PH_BYTES(""));
+            add_line(journals, recipient->address, recipient, "", PH_NO_ID, PH_BYTES(""));
         }
         for (unsigned k = 0; k < recipient->target_count; k++) {
-            const struct ph_bytes user = delivery->targets.list[recipient->targets[k]].target.user;
-            const bool is_forwarded = recipient->owner.len > 0 && !ph_bytes_eq(recipient->owner, user);
-            add_line(journals, user, recipient, is_forwarded ? "Forwarded" : "Expanded", user, user);
+            const struct ph_id user = delivery->targets.list[recipient->targets[k]].target.user;
+            const bool is_forwarded = ph_id_is_set(recipient->owner) && !ph_id_eq(recipient->owner, user);
+            const struct ph_bytes name = ph_delivery_name(delivery, user);
+            add_line(journals, name, recipient, is_forwarded ? "Forwarded" : "Expanded", user, name);
         }
         for (unsigned k = 0; k < recipient->remote_count; k++) {
             const struct ph_remote_link *link = &recipient->remotes[k];
             add_line(journals, ph_bytes_str(link->remote->address), recipient,
-                     link->forwarder.len > 0 ? "Forwarded" : "Expanded", link->forwarder, link->source);
+                     ph_id_is_set(link->forwarder) ? "Forwarded" : "Expanded", link->forwarder, link->source);
         }
     }
     for (unsigned i = 0; i < delivery->targets.count; i++) {
         const struct ph_delivery_target *target = &delivery->targets.list[i];
-        if (target->named_by == 0 && target->resolved_at == 0 && !ph_delivery_target_is_out(target)) {
-            add_line(journals, target->target.user, NULL, "", target->target.user, target->target.user);
+        const struct ph_bytes name = ph_delivery_name(delivery, target->target.user);
+        if (target->named_by == 0 && !target->is_named && !ph_delivery_target_is_out(target)) {
+            add_line(journals, name, NULL, "", target->target.user, name);
         }
         for (const struct ph_filing_event *event = target->filing == NULL ? NULL : target->filing->events;
              event != NULL; event = event->next) {
             if (strcmp(event->name, "redirected") == 0) {
                 add_line(journals, ph_bytes_str(event->recipient), NULL, "Forwarded", target->target.user,
-                         target->target.user);
+                         name);
             }
         }
     }
@@ -300,8 +304,10 @@ static void put_report(struct ph_buf *out, struct ph_delivery *delivery, const s
                   delivery->sender.len == 0 ? "<>" : ph_arena_strdup(&delivery->lookup, delivery->sender),
                   ph_arena_strdup(&delivery->lookup, original.message_id),
                   ph_entry_info(delivery->origin.entry)->name);
-    if (journal->has_sender && delivery->origin.account.len > 0) {
-        ph_buf_printf(out, "Account: %s\r\n", ph_arena_strdup(&delivery->lookup, delivery->origin.account));
+    if (journal->has_sender && ph_id_is_set(delivery->origin.account)) {
+        ph_buf_printf(
+            out, "Account: %s\r\n",
+            ph_arena_strdup(&delivery->lookup, ph_delivery_name(delivery, delivery->origin.account)));
     }
     ph_buf_bytes(out, ph_buf_view(&journal->recipients));
     ph_buf_printf(out,
@@ -318,8 +324,7 @@ static int fail(struct ph_delivery *delivery, struct ph_bytes address, const str
 }
 
 /* Gives COPY its recipient. If the journal takes no mail, the copy is held, so that the message is not deferred for all recipients.
- * After a temporary failure, such as during a rename, the queue retries it instead.
- * The name of a removed user may have a new holder, so that copy is held for the postmaster.
+ * After a temporary failure, the queue retries it instead. The copy for a journal that was removed is held for the postmaster.
  * A customer's journal has a quota, and then the customer's share of the queue. PH_EOVERQUOTA: neither has room for BYTES. */
 static int address_copy(struct ph_delivery *copy, const struct journal *journal, uint64_t bytes)
 {
@@ -337,7 +342,7 @@ static int address_copy(struct ph_delivery *copy, const struct journal *journal,
         return PH_OK;
     }
     if (journal->author != PH_AUTHOR_SITE) {
-        copy->origin.owner = ph_term_domain(address);
+        copy->origin.owner = ph_owner_of_domain(address);
         PH_TRY(ph_owner_has_used_share(copy, copy->origin.owner) ? PH_EOVERQUOTA : PH_OK);
     }
     if (result == PH_EUNAVAILABLE && ph_deliveries_can_send(copy->shared)) {
@@ -384,7 +389,7 @@ static int add_copy(struct ph_delivery *delivery, const struct journal *journal)
          one = one->next) {
         ph_outcome_add(delivery,
                        (struct ph_outcome){one->event, address, one->user, one->mailbox, one->recipient,
-                                           "journal copy", .owner = PH_BYTES(PH_RULE_SITE)});
+                                           "journal copy", .owner = ph_id_stored(PH_BYTES(PH_RULE_SITE))});
     }
     return result == PH_OK ? PH_OK : fail(delivery, address, &reason);
 }

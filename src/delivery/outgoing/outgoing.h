@@ -31,7 +31,7 @@ struct ph_remote {
 /* How a recipient leads to a remote address. */
 struct ph_remote_link {
     struct ph_remote *remote;
-    struct ph_bytes forwarder; /* these three are as in struct ph_outside_target */
+    struct ph_id forwarder; /* these three are as in struct ph_outside_target */
     bool is_routed;
     struct ph_bytes source;
 };
@@ -55,7 +55,7 @@ struct ph_outgoing {
     struct ph_sign_request sign; /* its content is the copy to queue */
     void (*resume)(struct ph_delivery *delivery, const struct ph_trace *trace, int result);
     struct ph_spool *normalized; /* NULL: the delivery's spool has CRLF line endings */
-    struct ph_bytes
+    struct ph_id
         reserved_for; /* the owner whose share of the queue has `reserved_bytes` until the delivery ends; empty: none */
     uint64_t reserved_bytes;
     bool is_8bit;
@@ -89,7 +89,7 @@ unsigned ph_sending_day(const struct ph_deliveries *deliveries);
 /* Reports whether ADDRESS is the postmaster at this server's host name, from whom its own notices come. */
 bool ph_deliveries_is_host_postmaster(const struct ph_deliveries *deliveries, struct ph_bytes address);
 /* Counts RECIPIENTS toward the limits of OWNER (owner.h) and of its domain, like ph_sending_limits_take. */
-int ph_sending_take(struct ph_delivery *delivery, struct ph_bytes owner, unsigned recipients,
+int ph_sending_take(struct ph_delivery *delivery, struct ph_id owner, unsigned recipients,
                     const char **out_limit) PH_MUST_USE;
 
 /* ---- expand/remote.c ---- */
@@ -128,7 +128,7 @@ enum ph_forwarding {
 };
 
 /* Decides whether mail may go on to the outside ADDRESS by a forward or a script of USER, or if that is empty, by the alias SOURCE. */
-enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_bytes user,
+enum ph_forwarding ph_forwarding_decide(struct ph_delivery *delivery, struct ph_id user,
                                         struct ph_bytes source, struct ph_bytes address, bool is_script);
 const char *ph_forwarding_reason(enum ph_forwarding decision);
 /* Removes the outside targets that it refuses. Their forwarders get the message instead. A forwarder who is over a sending
@@ -163,7 +163,7 @@ int ph_enqueue_message(struct ph_delivery *delivery, struct ph_queue_message *me
 /* Reports whether the sender is a local address that nothing vouches for. Errors are in the delivery's error. */
 int ph_enqueue_is_sender_unproven(struct ph_delivery *delivery, bool *out_is_unproven) PH_MUST_USE;
 /* Finds the envelope sender of a copy of OWNER. A rewritten one is in the owner's domain. */
-int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_bytes owner, enum ph_sender_use use,
+int ph_enqueue_sender(struct ph_delivery *delivery, struct ph_id owner, enum ph_sender_use use,
                       const char **out_sender) PH_MUST_USE;
 /* Call after the plan has succeeded. Returns the result of the delivery. */
 int ph_enqueue_confirm(struct ph_delivery *delivery) PH_MUST_USE;

@@ -18,52 +18,53 @@ enum { MESSAGES_MAX = 16, RESERVE_DIVISOR = 16 };
 /* ---- Who is responsible ---- */
 
 /* A local program, or a user without a domain, belongs to no customer. */
-static bool has_customer_of(const struct ph_delivery *delivery, struct ph_bytes account,
-                            struct ph_bytes address)
+static bool has_customer_of(const struct ph_delivery *delivery, struct ph_id account, struct ph_bytes address)
 {
-    const struct ph_bytes domain = ph_domain_of(account);
+    const struct ph_bytes domain = ph_domain_of(ph_delivery_name(delivery, account));
     return domain.len == 0 ||
            ph_domains_have_same_customer(delivery->shared->options.accounts, domain, ph_domain_of(address));
 }
 
 /* A customer can give their address any number of targets, so that must not use up the limits of another customer. */
-struct ph_bytes ph_owner_of_target(const struct ph_delivery *delivery, struct ph_bytes sender,
-                                   struct ph_bytes forwarder, struct ph_bytes source)
+struct ph_id ph_owner_of_target(const struct ph_delivery *delivery, struct ph_id sender,
+                                struct ph_id forwarder, struct ph_bytes source)
 {
-    const struct ph_bytes account = forwarder.len > 0 ? forwarder : sender;
-    const struct ph_bytes domain = ph_term_domain(source);
-    return account.len > 0 && has_customer_of(delivery, account, source) &&
+    const struct ph_id account = ph_id_is_set(forwarder) ? forwarder : sender;
+    const struct ph_id domain = ph_owner_of_domain(source);
+    return ph_id_is_set(account) && has_customer_of(delivery, account, source) &&
                    !ph_owner_is_suspended(delivery, domain)
                ? account
                : domain;
 }
 
-bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_bytes owner)
+bool ph_owner_is_suspended(const struct ph_delivery *delivery, struct ph_id owner)
 {
-    return owner.len > 0 && ph_user_is_blocked(delivery->shared->options.accounts, owner);
+    return ph_id_is_set(owner) && ph_user_is_blocked(delivery->shared->options.accounts, owner);
 }
 
-static void report_used_share(const struct ph_deliveries_options *options, struct ph_bytes owner)
+static void report_used_share(const struct ph_deliveries_options *options, struct ph_id owner)
 {
     PH_LOCAL_ARENA(arena);
-    const char *name = ph_arena_strdup(&arena, owner);
+    const char *name = ph_arena_strdup(&arena, ph_user_name(options->accounts, owner));
     const char *text = ph_arena_printf(
         &arena,
         "%s has used its share of the queue, so its further outgoing mail is refused or not forwarded",
         name[0] == '@' ? name + 1 : name);
-    ph_problem_raise(options->log, &(struct ph_problem){PH_PROBLEM_QUEUE_SHARE, text, name,
-                                                        ph_arena_strdup(&arena, ph_domain_of(owner)),
-                                                        .bytes = options->sending.owner_bytes});
+    ph_problem_raise(options->log,
+                     &(struct ph_problem){PH_PROBLEM_QUEUE_SHARE, text, name,
+                                          ph_arena_strdup(&arena, ph_domain_of(ph_bytes_str(name))),
+                                          .bytes = options->sending.owner_bytes});
 }
 
-bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_bytes owner)
+bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_id owner)
 {
     const struct ph_sending_options *sending = &delivery->shared->options.sending;
-    const bool is_used =
-        sending->owner_bytes > 0 && sending->queue != NULL && delivery->outgoing.resumed == NULL &&
-        ph_queue_owner_bytes(sending->queue, owner,
-                             ph_name_held_since_us(delivery->shared->options.accounts, owner)) >=
-            sending->owner_bytes;
+    const bool is_used = sending->owner_bytes > 0 && sending->queue != NULL &&
+                         delivery->outgoing.resumed == NULL &&
+                         ph_queue_owner_bytes(sending->queue, owner,
+                                              ph_name_held_since_us(delivery->shared->options.accounts,
+                                                                    ph_delivery_name(delivery, owner))) >=
+                             sending->owner_bytes;
     if (is_used && !delivery->is_dry_run) {
         report_used_share(&delivery->shared->options, owner);
     }
@@ -91,7 +92,7 @@ static void add_held(const struct ph_queue_message *message, void *ctx)
 }
 
 /* Above the limit each customer has a reserve. Together, those are at most as large as the limit. */
-bool ph_owner_is_hold_full(const struct ph_delivery *delivery, struct ph_bytes owner)
+bool ph_owner_is_hold_full(const struct ph_delivery *delivery, struct ph_id owner)
 {
     const struct ph_sending_options *sending = &delivery->shared->options.sending;
     const uint64_t max_bytes = sending->undeliverable_bytes;
@@ -104,13 +105,14 @@ bool ph_owner_is_hold_full(const struct ph_delivery *delivery, struct ph_bytes o
     if (stats.undeliverable_bytes < max_bytes) {
         return false;
     }
-    struct held_bytes held = {delivery->shared->options.accounts, ph_domain_of(owner)};
+    struct held_bytes held = {delivery->shared->options.accounts,
+                              ph_domain_of(ph_delivery_name(delivery, owner))};
     ph_queue_each_held(sending->queue, add_held, &held);
     return held.of_customer > max_bytes / RESERVE_DIVISOR || held.of_strangers / 2 >= max_bytes;
 }
 
 /* Returns why OWNER can have no further copy, or NULL. A forward above the share is withheld instead (forwarding.c). */
-static const char *lack_of_room(const struct ph_delivery *delivery, struct ph_bytes owner, bool is_forward)
+static const char *lack_of_room(const struct ph_delivery *delivery, struct ph_id owner, bool is_forward)
 {
     return !is_forward && ph_owner_has_used_share(delivery, owner)
                ? "too much mail of its owner is queued (outbound.owner_bytes)"
@@ -128,15 +130,14 @@ int ph_owner_check_share(struct ph_delivery *delivery, struct ph_bytes address,
         return PH_OK;
     }
     const char *reason = resolved->direct.len > 0 ? lack_of_room(delivery, origin->owner, false) : NULL;
-    struct ph_bytes checked = {0}; /* the targets of a large group have one owner */
+    struct ph_id checked = {0}; /* the targets of a large group have one owner */
     for (unsigned i = 0; reason == NULL && i < resolved->targets.outside_count; i++) {
         const struct ph_outside_target *target = &resolved->targets.outside[i];
-        const struct ph_bytes owner =
-            target->is_routed
-                ? origin->owner
-                : ph_owner_of_target(delivery, origin->account, target->forwarder, target->source);
-        const bool is_forward = !target->is_routed && target->forwarder.len > 0;
-        if (checked.len == 0 || !ph_bytes_eq(owner, checked)) {
+        const struct ph_id owner = target->is_routed ? origin->owner
+                                                     : ph_owner_of_target(delivery, origin->account,
+                                                                          target->forwarder, target->source);
+        const bool is_forward = !target->is_routed && ph_id_is_set(target->forwarder);
+        if (!ph_id_is_set(checked) || !ph_id_eq(owner, checked)) {
             reason = lack_of_room(delivery, owner, is_forward);
             checked = is_forward ? checked : owner;
         }
@@ -153,9 +154,9 @@ int ph_owner_reserve_share(struct ph_delivery *delivery)
 {
     const struct ph_sending_options *sending = &delivery->shared->options.sending;
     struct ph_outgoing *outgoing = &delivery->outgoing;
-    const struct ph_bytes owner = delivery->origin.owner;
-    if (sending->owner_bytes == 0 || owner.len == 0 || !ph_delivery_has(delivery, PH_ORIGIN_LIMITED) ||
-        outgoing->resumed != NULL || outgoing->reserved_for.len > 0) {
+    const struct ph_id owner = delivery->origin.owner;
+    if (sending->owner_bytes == 0 || !ph_id_is_set(owner) || !ph_delivery_has(delivery, PH_ORIGIN_LIMITED) ||
+        outgoing->resumed != NULL || ph_id_is_set(outgoing->reserved_for)) {
         return PH_OK;
     }
     if (!ph_queue_reserve(sending->queue, owner, delivery->spool.size, sending->owner_bytes)) {
@@ -174,8 +175,8 @@ int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph
     if (delivery->origin.entry == PH_ENTRY_JOURNAL && resolved->targets.is_discarded) {
         return ph_fail(err, PH_EDENIED, "an alias discards the journal's mail");
     }
-    const bool is_local_report =
-        delivery->origin.account.len == 0 && (resolved->targets.count > 0 || resolved->targets.owner.len > 0);
+    const bool is_local_report = !ph_id_is_set(delivery->origin.account) &&
+                                 (resolved->targets.count > 0 || ph_id_is_set(resolved->targets.owner));
     return ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC) && !is_local_report &&
                    ph_owner_is_suspended(delivery, delivery->origin.owner)
                ? ph_fail(err, PH_EDENIED, "no automatic mail is sent for a suspended user or domain")
@@ -183,15 +184,16 @@ int ph_owner_check_recipient(const struct ph_delivery *delivery, const struct ph
 }
 
 /* A suspended user has kept the message before this (forwarding.c). The notice of a limit must reach a postmaster who forwards. */
-int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned count,
+int ph_owner_admit(struct ph_delivery *delivery, struct ph_id owner, unsigned count,
                    struct ph_queue_message *message)
 {
     const struct ph_origin *origin = &delivery->origin;
     const char *limit = NULL;
-    if (count == 0 || owner.len == 0 || (origin->has_proven_recipient && origin->owner.len == 0)) {
+    if (count == 0 || !ph_id_is_set(owner) ||
+        (origin->has_proven_recipient && !ph_id_is_set(origin->owner))) {
         return PH_OK;
     }
-    if (owner.ptr[0] == '@' && ph_owner_is_suspended(delivery, owner)) {
+    if (ph_owner_is_domain(owner) && ph_owner_is_suspended(delivery, owner)) {
         message->hold = PH_HOLD_ACCOUNT;
         message->origin.hold_text = "the domain is suspended";
         return PH_OK;
@@ -204,7 +206,7 @@ int ph_owner_admit(struct ph_delivery *delivery, struct ph_bytes owner, unsigned
     return result;
 }
 
-int ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user, bool *out_is_counted)
+int ph_owner_count_forward(struct ph_delivery *delivery, struct ph_id user, bool *out_is_counted)
 {
     struct ph_queue_message message = {0};
     const int result = ph_owner_admit(delivery, user, 1, &message);
@@ -217,7 +219,7 @@ int ph_owner_count_forward(struct ph_delivery *delivery, struct ph_bytes user, b
 struct envelope {
     struct ph_queue_message message;
     struct ph_outcome *about;
-    struct ph_bytes owner;
+    struct ph_id owner;
     unsigned count; /* of its recipients, once all are listed */
     struct envelope *next;
 };
@@ -225,7 +227,7 @@ struct envelope {
 /* The copies of one owner. */
 struct share {
     struct ph_map_node node;
-    struct ph_bytes owner;
+    struct ph_id owner;
     unsigned count; /* of those that are not counted yet */
     struct envelope *envelope;
 };
@@ -240,12 +242,12 @@ struct grouping {
 
 static bool has_owner(const void *item, const void *key)
 {
-    return ph_bytes_eq(((const struct share *)item)->owner, *(const struct ph_bytes *)key);
+    return ph_id_eq(((const struct share *)item)->owner, *(const struct ph_id *)key);
 }
 
-static struct share *share_of(struct grouping *grouping, struct ph_bytes owner)
+static struct share *share_of(struct grouping *grouping, struct ph_id owner)
 {
-    const uint32_t hash = ph_hash_bytes(owner);
+    const uint32_t hash = ph_hash_bytes(owner.text);
     struct share *share = ph_map_find(&grouping->shares, hash, has_owner, &owner);
     if (share == NULL) {
         share = ph_arena_zalloc(&grouping->delivery->arena, sizeof *share);
@@ -258,20 +260,22 @@ static struct share *share_of(struct grouping *grouping, struct ph_bytes owner)
 /* Admits SHARE, and chooses its envelope. */
 static int place(struct grouping *grouping, struct share *share)
 {
-    if (ph_bytes_eq(share->owner, grouping->first.owner)) {
+    if (ph_id_eq(share->owner, grouping->first.owner)) {
         share->envelope = &grouping->first;
         return PH_OK;
     }
     struct envelope wanted = {
         .message = grouping->copies->envelope,
-        .owner = grouping->envelope_count < MESSAGES_MAX ? share->owner : ph_term_domain(share->owner)};
+        .owner = grouping->envelope_count < MESSAGES_MAX
+                     ? share->owner
+                     : ph_owner_of_domain(ph_delivery_name(grouping->delivery, share->owner))};
     wanted.message.hold = PH_HOLD_NONE;
     wanted.message.origin.hold_text = NULL;
     wanted.message.marks &= ~(unsigned)PH_QUEUE_ROUTED;
     const int result = ph_owner_admit(grouping->delivery, share->owner, share->count, &wanted.message);
     struct envelope **link = &grouping->first.next;
     while (*link != NULL &&
-           !(ph_bytes_eq((*link)->owner, wanted.owner) && (*link)->message.hold == wanted.message.hold)) {
+           !(ph_id_eq((*link)->owner, wanted.owner) && (*link)->message.hold == wanted.message.hold)) {
         link = &(*link)->next;
     }
     if (*link == NULL) {
@@ -305,7 +309,8 @@ static int add_envelope(const struct grouping *grouping, struct envelope *envelo
                                        : PH_SENDER_FORWARDED;
     delivery->outgoing.has_used_id = delivery->outgoing.has_used_id || takes_id;
     message->id = takes_id ? delivery->id : ph_uuid_gen_next(delivery->shared->options.ids);
-    message->origin.owner = ph_arena_strdup(&delivery->arena, envelope->owner);
+    message->origin.owner = ph_arena_strdup(&delivery->arena, ph_delivery_name(delivery, envelope->owner));
+    message->origin.owner_id = envelope->owner;
     PH_TRY(ph_enqueue_sender(delivery, envelope->owner, use, &message->sender));
     return ph_enqueue_message(delivery, message, copies->content, envelope->about);
 }

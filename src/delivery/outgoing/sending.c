@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "account/address.h"
-#include "account/identity.h"
 #include "base/mem.h"
 #include "delivery/delivery-private.h"
 #include "delivery/outgoing/sending_limits.h"
@@ -117,9 +116,8 @@ void ph_deliveries_set_limits(struct ph_deliveries *deliveries, unsigned per_hou
 }
 
 /* Replaces CEILING with the value of SETTING for USER, or if that is empty for DOMAIN, if it is set. */
-static struct ph_ceiling ceiling_of(struct ph_delivery *delivery, struct ph_bytes user,
-                                    struct ph_bytes domain, enum ph_setting setting,
-                                    struct ph_ceiling ceiling)
+static struct ph_ceiling ceiling_of(struct ph_delivery *delivery, struct ph_id user, struct ph_bytes domain,
+                                    enum ph_setting setting, struct ph_ceiling ceiling)
 {
     const struct ph_bytes text =
         ph_policy_get(delivery->shared->options.accounts, setting, user, domain, &delivery->arena);
@@ -128,27 +126,28 @@ static struct ph_ceiling ceiling_of(struct ph_delivery *delivery, struct ph_byte
 }
 
 /* Any stranger can ask for a report, so reports have a count of their own. They cannot use up the total of the domain's users. */
-int ph_sending_take(struct ph_delivery *delivery, struct ph_bytes owner, unsigned recipients,
+int ph_sending_take(struct ph_delivery *delivery, struct ph_id owner, unsigned recipients,
                     const char **out_limit)
 {
     struct ph_sending *sending = delivery->shared->sending;
     struct ph_arena *arena = &delivery->arena;
     struct ph_accounts *accounts = delivery->shared->options.accounts;
-    const struct ph_bytes user = ph_bytes_starts(owner, PH_BYTES("@")) ? PH_BYTES("") : owner;
-    const struct ph_bytes domain = ph_scope_of(accounts, user, owner, arena).terms[PH_SCOPE_DOMAIN];
+    const struct ph_id user = ph_owner_is_domain(owner) ? PH_NO_ID : owner;
+    const struct ph_bytes domain =
+        ph_scope_of(accounts, user, ph_delivery_name(delivery, owner), arena).terms[PH_SCOPE_DOMAIN];
     const bool is_report =
-        delivery->origin.entry == PH_ENTRY_REPORT && ph_bytes_eq(owner, delivery->origin.owner);
+        delivery->origin.entry == PH_ENTRY_REPORT && ph_id_eq(owner, delivery->origin.owner);
     const struct ph_ceiling hour = {atomic_load(&sending->limit_per_hour), "outbound.user_limit_per_hour"};
     const struct ph_ceiling day = {atomic_load(&sending->limit_per_day), "outbound.user_limit_per_day"};
     struct ph_sending_limit limits[PH_SENDING_LIMITS_MAX] = {
         [1] = {ph_arena_printf(arena, "%s%s", is_report ? "reports " : "", ph_arena_strdup(arena, domain)),
                ceiling_of(delivery, user, domain, PH_SETTING_TOTAL_PER_HOUR, (struct ph_ceiling){0}),
                ceiling_of(delivery, user, domain, PH_SETTING_TOTAL_PER_DAY, (struct ph_ceiling){0})}};
-    if (user.len > 0) {
-        limits[0] = (struct ph_sending_limit){
-            ph_arena_strdup(arena, ph_identity_key(ph_accounts_states(accounts), user, arena)),
-            ceiling_of(delivery, user, domain, PH_SETTING_LIMIT_PER_HOUR, hour),
-            ceiling_of(delivery, user, domain, PH_SETTING_LIMIT_PER_DAY, day)};
+    if (ph_id_is_set(user)) {
+        limits[0] =
+            (struct ph_sending_limit){ph_arena_strdup(arena, user.text),
+                                      ceiling_of(delivery, user, domain, PH_SETTING_LIMIT_PER_HOUR, hour),
+                                      ceiling_of(delivery, user, domain, PH_SETTING_LIMIT_PER_DAY, day)};
     }
     return ph_sending_limits_take(sending->limits, limits, recipients, delivery->plan, out_limit,
                                   &delivery->error);

@@ -4,6 +4,7 @@
 #include "account/address.h"
 #include "account/deputies.h"
 #include "account/domain_settings.h"
+#include "account/mapping/holders.h"
 #include "account/user_name.h"
 #include "base/text/spelling.h"
 
@@ -20,12 +21,12 @@ const struct ph_setting_info ph_settings[PH_SETTING_COUNT] = {
     [PH_SETTING_LANGUAGE] = {"language", PH_SETTING_TAG},
 };
 
-struct ph_scope ph_scope_of(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
+struct ph_scope ph_scope_of(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes address,
                             struct ph_arena *arena)
 {
     struct ph_scope scope = {.terms[PH_SCOPE_SITE] = PH_BYTES(PH_RULE_SITE)};
-    if (user.len > 0) {
-        scope.terms[PH_SCOPE_USER] = ph_term_account(accounts, user, arena);
+    if (ph_id_is_set(user)) {
+        scope.terms[PH_SCOPE_USER] = ph_term_account(user, arena);
         address = ph_user_address(accounts, user, arena);
     }
     scope.terms[PH_SCOPE_DOMAIN] = ph_term_domain(address);
@@ -82,7 +83,7 @@ const struct ph_rule *ph_policy_find_weakened(struct ph_accounts *accounts, cons
     return restricts(&of_site) && !restricts(setting) ? ph_arena_copy(arena, &of_site, sizeof of_site) : NULL;
 }
 
-struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting setting, struct ph_bytes user,
+struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting setting, struct ph_id user,
                               struct ph_bytes address, struct ph_arena *arena)
 {
     if (!ph_rules_exist(accounts, PH_RULE_SETTING)) {
@@ -96,8 +97,8 @@ struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting sett
     return yields ? of_site.value : first.value;
 }
 
-struct ph_bytes ph_policy_journal(struct ph_accounts *accounts, enum ph_rule_author author,
-                                  struct ph_bytes user, struct ph_bytes address, struct ph_arena *arena)
+struct ph_bytes ph_policy_journal(struct ph_accounts *accounts, enum ph_rule_author author, struct ph_id user,
+                                  struct ph_bytes address, struct ph_arena *arena)
 {
     const struct ph_scope scope = ph_scope_of(accounts, user, address, arena);
     struct ph_rule first;
@@ -109,14 +110,15 @@ struct ph_bytes ph_policy_journal(struct ph_accounts *accounts, enum ph_rule_aut
     return restricts(&first) && !ph_bytes_eq(first.value, of_site.value) ? first.value : PH_BYTES("");
 }
 
-bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
+bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes address,
                            bool is_allowed, struct ph_arena *arena)
 {
-    const struct ph_bytes value = ph_policy_get(accounts, PH_SETTING_OUTSIDE_FORWARDING, user, user, arena);
+    const struct ph_bytes value =
+        ph_policy_get(accounts, PH_SETTING_OUTSIDE_FORWARDING, user, PH_BYTES(""), arena);
     if (value.len == 0 ? is_allowed : ph_bytes_eq(value, PH_BYTES("allow"))) {
         return true;
     }
-    const struct ph_scope scope = ph_scope_of(accounts, user, user, arena);
+    const struct ph_scope scope = ph_scope_of(accounts, user, PH_BYTES(""), arena);
     if (ph_address_canonical_in_envelope(address, arena, &address, NULL) != PH_OK) {
         return false;
     }
@@ -129,12 +131,15 @@ bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, s
     return most_specific(accounts, PH_RULE_FORWARD_TO, &scope, ph_term_domain(address), arena).len > 0;
 }
 
-int ph_policy_check_grant(struct ph_accounts *accounts, const struct ph_rule *grant, struct ph_bytes user,
+int ph_policy_check_grant(struct ph_accounts *accounts, const struct ph_rule *grant, struct ph_id user,
                           struct ph_arena *arena, struct ph_error *err)
 {
+    const struct ph_bytes address = ph_term_name(accounts, grant->subject, arena);
+    if (address.len == 0) {
+        return PH_ENOTFOUND;
+    }
     if (ph_domain_setting_is_used(accounts, PH_DOMAIN_ISOLATION)) {
-        const struct ph_bytes address = ph_term_name(accounts, grant->subject, arena);
-        if (ph_domains_are_apart(accounts, address, user) ||
+        if (ph_domains_are_apart(accounts, address, ph_user_name(accounts, user)) ||
             ph_domains_are_apart(accounts, address, ph_term_name(accounts, grant->key, arena))) {
             return PH_ENOTFOUND;
         }
@@ -142,7 +147,7 @@ int ph_policy_check_grant(struct ph_accounts *accounts, const struct ph_rule *gr
     return ph_term_has_user(accounts, grant->key, user, arena, err);
 }
 
-int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
+int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes address,
                             struct ph_arena *arena, struct ph_error *err)
 {
     int result = PH_ENOTFOUND;
@@ -155,7 +160,8 @@ int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_bytes user, 
     if (!ph_rules_exist(accounts, PH_RULE_SEND_AS)) {
         return result;
     }
-    const struct ph_bytes subjects[] = {address, ph_term_account(accounts, address, arena)};
+    const struct ph_id holder = ph_user_id(accounts, address);
+    const struct ph_bytes subjects[] = {ph_term_holder(holder, arena), ph_term_account(holder, arena)};
     for (size_t i = 0; i < sizeof subjects / sizeof subjects[0]; i++) {
         for (const struct ph_rule *rule = ph_rules_of(accounts, PH_RULE_SEND_AS, subjects[i], arena);
              rule != NULL && result == PH_ENOTFOUND; rule = rule->next) {
@@ -167,16 +173,7 @@ int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_bytes user, 
 
 struct ph_bytes ph_policy_base_address(struct ph_bytes address, char separator, struct ph_arena *arena)
 {
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    if (separator == '\0' || !ph_address_split(address, &local, &domain)) {
-        return address;
-    }
-    (void)ph_local_part_unquote(local, arena, &local);
-    const size_t at = ph_bytes_find(local, (uint8_t)separator);
-    return at == 0 || at == local.len
-               ? address
-               : ph_address_join(ph_local_part_quote(ph_bytes_first(local, at), arena), domain, arena);
+    return ph_address_base(address, separator, arena);
 }
 
 struct ph_rule ph_policy_match_rule(struct ph_accounts *accounts, enum ph_account_state kind,
@@ -192,7 +189,9 @@ struct ph_rule ph_policy_match_rule(struct ph_accounts *accounts, enum ph_accoun
     for (size_t i = 0; i < sizeof subjects / sizeof subjects[0] && rule.value.len == 0; i++) {
         const struct ph_spellings spellings = ph_address_spellings(subjects[i], arena);
         for (unsigned k = 0; k < spellings.count && rule.value.len == 0; k++) {
-            rule.subject = spellings.list[k];
+            const bool has_id = kind == PH_RULE_ROUTE && !ph_bytes_starts(subjects[i], PH_BYTES("@"));
+            rule.subject =
+                has_id ? ph_term_holder(ph_user_id(accounts, spellings.list[k]), arena) : spellings.list[k];
             rule.value = ph_rule_get(accounts, kind, rule.subject, PH_BYTES(""), arena);
         }
     }

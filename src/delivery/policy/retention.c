@@ -145,11 +145,11 @@ bool ph_retention_is_specific(const struct ph_rule *rule)
     return rule != NULL && !is_for_all(rule);
 }
 
-const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_bytes user,
+const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_id user,
                                         const struct ph_mailbox_level *mailbox, const struct ph_rule *change,
                                         struct ph_arena *arena)
 {
-    const struct ph_scope scope = ph_scope_of(accounts, user, user, arena);
+    const struct ph_scope scope = ph_scope_of(accounts, user, PH_BYTES(""), arena);
     const struct ph_rule *present = find_binding(accounts, &scope, mailbox, change, arena);
     if (mailbox->former.len == 0) {
         return present;
@@ -165,12 +165,12 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
     return is_safer ? former : present;
 }
 
-struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_bytes user,
+struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_id user,
                                               enum ph_rule_author author, struct ph_arena *arena)
 {
-    return (struct ph_rule){ph_term_account(accounts, user, arena),
-                            PH_BYTES(PH_RETENTION_PREFIX PH_RETENTION_ALL), PH_BYTES(PH_RETENTION_NEVER),
-                            .author = author};
+    (void)accounts;
+    return (struct ph_rule){ph_term_account(user, arena), PH_BYTES(PH_RETENTION_PREFIX PH_RETENTION_ALL),
+                            PH_BYTES(PH_RETENTION_NEVER), .author = author};
 }
 
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
@@ -181,9 +181,9 @@ const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, c
     return ph_retention_weakens(rule, of_site) ? of_site : NULL;
 }
 
-bool ph_retention_covers(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena)
+bool ph_retention_covers(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena)
 {
-    const struct ph_scope scope = ph_scope_of(accounts, user, user, arena);
+    const struct ph_scope scope = ph_scope_of(accounts, user, PH_BYTES(""), arena);
     for (unsigned level = 0; level < PH_SCOPE_LEVELS; level++) {
         bool is_last_scope = false;
         for (const struct ph_rule *rule = rules_of(accounts, scope.terms[level], arena); rule != NULL;
@@ -219,7 +219,7 @@ const char *ph_retention_describe(struct ph_accounts *accounts, const struct ph_
 
 /* ---- INBOX ---- */
 
-unsigned ph_retention_inbox_days(struct ph_accounts *accounts, struct ph_bytes user)
+unsigned ph_retention_inbox_days(struct ph_accounts *accounts, struct ph_id user)
 {
     if (!ph_rules_exist(accounts, PH_RULE_RETENTION)) {
         return 0;

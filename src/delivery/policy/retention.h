@@ -37,13 +37,13 @@ struct ph_mailbox_level {
 
 /* Returns the rule for USER's MAILBOX, or NULL. CHANGE may be NULL. Otherwise it counts as stored, and is itself returned if it
  * applies; with an empty value it counts as removed. */
-const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_bytes user,
+const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_id user,
                                         const struct ph_mailbox_level *mailbox, const struct ph_rule *change,
                                         struct ph_arena *arena);
 /* Reports whether RULE, which may be NULL, is for a name or a special use. */
 bool ph_retention_is_specific(const struct ph_rule *rule);
 /* Returns the exemption of USER, who gets a journal that AUTHOR has set. */
-struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_bytes user,
+struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_id user,
                                               enum ph_rule_author author, struct ph_arena *arena);
 /* Returns the site's rule in SCOPE that deletes mail sooner than RULE would in the mailbox that RULE names, or NULL. */
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
@@ -60,13 +60,13 @@ bool ph_retention_deletes(const struct ph_rule *rule);
 /* Reports whether RULE keeps some mail longer than OTHER. Either may be NULL. */
 bool ph_retention_weakens(const struct ph_rule *rule, const struct ph_rule *other);
 /* Reports whether any rule of USER, their domain or the site deletes mail. */
-bool ph_retention_covers(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena);
+bool ph_retention_covers(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena);
 /* Returns a text such as "example.org, \Trash, 30 days". */
 const char *ph_retention_describe(struct ph_accounts *accounts, const struct ph_rule *rule, char separator,
                                   struct ph_arena *arena);
 
 /* Returns the period of USER's INBOX, or 0. */
-unsigned ph_retention_inbox_days(struct ph_accounts *accounts, struct ph_bytes user);
+unsigned ph_retention_inbox_days(struct ph_accounts *accounts, struct ph_id user);
 
 struct ph_retention_cache {
     atomic_uint_fast64_t packed; /* 0: empty */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/policy/rules.h"
 
-#include "account/identity.h"
 #include "account/mapping/groups.h"
 #include "account/user_name.h"
 #include "base/local.h"
@@ -118,9 +117,44 @@ struct ph_bytes ph_rule_owner(enum ph_account_state kind, const struct ph_rule *
 
 /* ---- Terms ---- */
 
-struct ph_bytes ph_term_account(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena)
+struct ph_bytes ph_term_account(struct ph_id user, struct ph_arena *arena)
 {
-    return join(PH_BYTES("u"), ':', ph_identity_key(ph_accounts_states(accounts), user, arena), arena);
+    return join(PH_BYTES("u"), ':', user.text, arena);
+}
+
+struct ph_bytes ph_term_group(struct ph_id group, struct ph_arena *arena)
+{
+    return join(PH_BYTES("g"), ':', group.text, arena);
+}
+
+struct ph_bytes ph_term_reference(struct ph_bytes reference, struct ph_arena *arena)
+{
+    return join(PH_BYTES("a"), ':', reference, arena);
+}
+
+struct ph_bytes ph_term_holder(struct ph_id id, struct ph_arena *arena)
+{
+    return ph_term_reference(id.text, arena);
+}
+
+/* An IPv6 network can start with "a:" too. */
+bool ph_term_is_holder(struct ph_bytes term)
+{
+    return ph_bytes_starts(term, PH_BYTES("a:")) && ph_bytes_find(term, '@') < term.len;
+}
+
+static bool has_id(struct ph_bytes term)
+{
+    return ph_bytes_starts(term, PH_BYTES("u:")) || ph_bytes_starts(term, PH_BYTES("g:")) ||
+           ph_term_is_holder(term);
+}
+
+struct ph_id ph_term_id(struct ph_bytes term)
+{
+    const struct ph_bytes end = ph_term_domain(term);
+    return has_id(term) && ph_bytes_find(end, '/') == end.len
+               ? ph_id_stored(ph_bytes_from(term, PREFIX_BYTES))
+               : PH_NO_ID;
 }
 
 struct ph_bytes ph_term_domain(struct ph_bytes address)
@@ -140,22 +174,42 @@ struct ph_bytes ph_term_network(const struct ph_network *network, struct ph_aren
         arena, "%s/%d", text, network->prefix_bits - (ph_address_is_ipv4(&address) ? MAPPED_BITS : 0)));
 }
 
-struct ph_bytes ph_term_name(struct ph_accounts *accounts, struct ph_bytes term, struct ph_arena *arena)
+/* Returns the name in an ACCOUNT without a domain that stands for nobody (admin/account/rule_types.h), or nothing. */
+static struct ph_bytes removed_bare_name(struct ph_bytes term)
 {
-    struct ph_bytes name = ph_bytes_from(term, PREFIX_BYTES);
-    if (!ph_bytes_starts(term, PH_BYTES("u:"))) {
-        return ph_bytes_starts(term, PH_BYTES("g:")) ? name : term;
-    }
-    return ph_identity_find(ph_accounts_states(accounts), name, arena, &name) ? name : PH_BYTES("");
+    const struct ph_bytes text = ph_bytes_from(term, PREFIX_BYTES);
+    const struct ph_bytes name = ph_bytes_first(text, text.len < 2 ? 0 : text.len - 2);
+    return ph_bytes_find(text, '@') == text.len && ph_bytes_eq(ph_bytes_from(text, name.len), PH_BYTES("#0"))
+               ? name
+               : PH_BYTES("");
 }
 
-int ph_term_has_user(struct ph_accounts *accounts, struct ph_bytes term, struct ph_bytes user,
+struct ph_bytes ph_term_name(struct ph_accounts *accounts, struct ph_bytes term, struct ph_arena *arena)
+{
+    if (!has_id(term)) {
+        return term;
+    }
+    return removed_bare_name(term).len > 0
+               ? PH_BYTES("")
+               : ph_reference_follow(ph_accounts_states(accounts), ph_bytes_from(term, PREFIX_BYTES), arena);
+}
+
+struct ph_bytes ph_term_last_name(struct ph_accounts *accounts, struct ph_bytes term, struct ph_arena *arena)
+{
+    struct ph_bytes name = ph_term_name(accounts, term, arena);
+    name = name.len == 0 ? removed_bare_name(term) : name;
+    return name.len > 0 || term.len == 0
+               ? name
+               : ph_user_name(accounts, ph_reference_id(ph_bytes_from(term, PREFIX_BYTES), arena));
+}
+
+int ph_term_has_user(struct ph_accounts *accounts, struct ph_bytes term, struct ph_id user,
                      struct ph_arena *arena, struct ph_error *err)
 {
     if (ph_bytes_starts(term, PH_BYTES("g:"))) {
-        return ph_group_has_member(accounts, ph_bytes_from(term, PREFIX_BYTES), user, err);
+        return ph_group_has_member(accounts, ph_term_id(term), user, err);
     }
-    return ph_bytes_eq(term, ph_term_account(accounts, user, arena)) ||
+    return ph_bytes_eq(term, ph_term_account(user, arena)) ||
                    ph_bytes_eq(term, ph_term_domain(ph_user_address(accounts, user, arena)))
                ? PH_OK
                : PH_ENOTFOUND;

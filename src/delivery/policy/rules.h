@@ -6,17 +6,20 @@
  * A rule has a subject, a key and a value. Subjects and keys are these terms, in canonical form:
  *
  *     ADDRESS  "ann@example.org"     DOMAIN   "@example.org"     NETWORK  "192.0.2.0/24"
- *     ACCOUNT  "u:" and its key      GROUP    "g:" and address   SCOPE    an ACCOUNT, a DOMAIN or PH_RULE_SITE
+ *     ACCOUNT  "u:" and its id       GROUP    "g:" and its id    SCOPE    an ACCOUNT, a DOMAIN or PH_RULE_SITE
+ *     HOLDER   "a:" and the id of an address, whatever holds it; for a journal, a reference (account/ids.h)
+ *
+ * An ADDRESS is only a pattern for other sites' mail. A term with an id follows a rename, and matches nothing once the id has ended.
  *
  *     kind                subject                     key                                value
- *     PH_RULE_SEND_AS     ADDRESS or ACCOUNT          ACCOUNT or GROUP                   PH_RULE_YES
+ *     PH_RULE_SEND_AS     HOLDER or ACCOUNT           ACCOUNT or GROUP                   PH_RULE_YES
  *     PH_RULE_DEPUTY      ACCOUNT                     ACCOUNT                            see account/deputies.h
  *     PH_RULE_SENDER      ADDRESS, DOMAIN or NETWORK  SCOPE                              "block", "allow" or PH_SENDER_NOT_SPAM
- *     PH_RULE_POSTER      ADDRESS of a group          ACCOUNT, GROUP, DOMAIN or NETWORK  PH_RULE_YES
+ *     PH_RULE_POSTER      HOLDER of a group           ACCOUNT, GROUP, DOMAIN or NETWORK  PH_RULE_YES
  *     PH_RULE_SETTING     SCOPE                       the name in ph_settings            its value
  *     PH_RULE_FORWARD_TO  SCOPE                       ADDRESS or DOMAIN, outside         PH_RULE_YES
  *     PH_RULE_RETENTION   SCOPE                       mailboxes (retention.h)            days, "expires", both, or "never"
- *     PH_RULE_ROUTE       ADDRESS or DOMAIN           empty                              the next hop
+ *     PH_RULE_ROUTE       HOLDER or DOMAIN            empty                              the next hop
  *     PH_RULE_RELAY       ADDRESS or DOMAIN, outside  empty                              PH_RULE_YES
  *     PH_RULE_DESTINATION DOMAIN or PH_RULE_SITE      empty                              PH_DESTINATION_PAUSE or _SOFT_BOUNCE
  *
@@ -27,6 +30,7 @@
 #define PH_DELIVERY_POLICY_RULES_H
 
 #include "account/authors.h"
+#include "account/ids.h"
 #include "net/address.h"
 
 #define PH_RULE_SITE "*"
@@ -59,17 +63,26 @@ struct ph_rule ph_rule_find(struct ph_accounts *accounts, enum ph_account_state 
 /* Stores RULE with its author. An empty value removes it. */
 int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                 struct ph_error *err) PH_MUST_USE;
-/* Returns the ACCOUNT, ADDRESS, DOMAIN or PH_RULE_SITE that owns RULE, as account/records.def says. */
+/* Returns the ACCOUNT, HOLDER, DOMAIN or PH_RULE_SITE that owns RULE, as account/records.def says. */
 struct ph_bytes ph_rule_owner(enum ph_account_state kind, const struct ph_rule *rule);
 
-struct ph_bytes ph_term_account(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena);
-/* Returns the DOMAIN of ADDRESS, or nothing if it has none. */
+struct ph_bytes ph_term_account(struct ph_id user, struct ph_arena *arena);
+struct ph_bytes ph_term_group(struct ph_id group, struct ph_arena *arena);
+struct ph_bytes ph_term_holder(struct ph_id id, struct ph_arena *arena);
+/* Returns the id in an ACCOUNT, a GROUP or a HOLDER. It is not set for any other term, or for a HOLDER with a subaddress. */
+struct ph_id ph_term_id(struct ph_bytes term);
+bool ph_term_is_holder(struct ph_bytes term);
+/* Returns the HOLDER for the destination REFERENCE. */
+struct ph_bytes ph_term_reference(struct ph_bytes reference, struct ph_arena *arena);
+/* Returns the DOMAIN of ADDRESS, which is no term with an id, or nothing if it has none. */
 struct ph_bytes ph_term_domain(struct ph_bytes address);
 struct ph_bytes ph_term_network(const struct ph_network *network, struct ph_arena *arena);
-/* Returns the present name of an ACCOUNT, which is empty if it was removed; the address of a GROUP; any other term as it is. */
+/* Returns the present address for a term with an id, which is empty if that has ended, and any other term as it is. */
 struct ph_bytes ph_term_name(struct ph_accounts *accounts, struct ph_bytes term, struct ph_arena *arena);
+/* The same, but returns the last address of an id that has ended. */
+struct ph_bytes ph_term_last_name(struct ph_accounts *accounts, struct ph_bytes term, struct ph_arena *arena);
 /* Checks that USER is the ACCOUNT, a member of the GROUP, or in the DOMAIN: PH_OK, PH_ENOTFOUND, or an error of the store. */
-int ph_term_has_user(struct ph_accounts *accounts, struct ph_bytes term, struct ph_bytes user,
+int ph_term_has_user(struct ph_accounts *accounts, struct ph_bytes term, struct ph_id user,
                      struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 
 #endif

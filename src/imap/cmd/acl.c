@@ -6,6 +6,7 @@
 
 #include "imap/format.h"
 #include "imap/place.h"
+#include "mailbox/owner.h"
 
 static enum ph_step refuse_identifier(struct ph_conn *conn, struct ph_imap_session *session,
                                       const struct ph_error *err)
@@ -22,14 +23,14 @@ static enum ph_step refuse_identifier(struct ph_conn *conn, struct ph_imap_sessi
 
 static const char complaint[] = "Invalid identifier";
 
-/* Whose mailbox it is, and the identifier as it is stored; false: nobody can have that. */
+/* Whose mailbox it is, and the canonical identifier; false: nobody can have that. */
 static bool find_names(struct ph_imap_session *session, const struct ph_imap_acl *acl,
                        struct ph_imap_place *out_place, struct ph_bytes *out_identifier)
 {
     struct ph_error ignored;
     *out_place = ph_imap_place_of(session, acl->mailbox);
-    return ph_acl_identifier(acl->identifier, out_place->user, &session->arena, out_identifier, &ignored) ==
-           PH_OK;
+    return ph_acl_identifier(acl->identifier, ph_owner_address(session->mailboxes, out_place->user),
+                             &session->arena, out_identifier, &ignored) == PH_OK;
 }
 
 /* DELETEACL too, which leaves no rights. */
@@ -105,7 +106,7 @@ enum ph_step ph_imap_listrights(struct ph_conn *conn, struct ph_imap_session *se
     ph_imap_put_mailbox(out, session, acl->mailbox);
     ph_buf_byte(out, ' ');
     ph_imap_put_astring(out, acl->identifier); /* as the client wrote it (RFC 4314 section 3.4) */
-    if (ph_bytes_eq(identifier, mailbox.user)) {
+    if (ph_bytes_eq(identifier, ph_owner_address(session->mailboxes, mailbox.user))) {
         ph_buf_printf(out, " %s\r\n", all); /* always granted */
     } else {
         ph_buf_str(out, " \"\"");

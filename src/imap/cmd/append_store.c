@@ -20,7 +20,7 @@ enum ph_step ph_imap_append_refuse(struct ph_conn *conn, struct ph_imap_session 
 struct ph_usage ph_imap_append_growth(const struct ph_imap_session *session, uint64_t octets)
 {
     const struct ph_imap_append *append = session->append;
-    bool gives_back = append->replaced_uid != 0 && ph_bytes_eq(append->mailbox.user, session->mailbox.user);
+    bool gives_back = append->replaced_uid != 0 && ph_id_eq(append->mailbox.user, session->mailbox.user);
     uint64_t back = gives_back ? append->replaced_bytes : 0;
     return (struct ph_usage){gives_back ? 0 : 1, octets > back ? octets - back : 0};
 }

@@ -16,6 +16,7 @@
 #include "mailbox/acl/rights.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/name.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/james_names.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/tree/uses.h"
@@ -103,7 +104,7 @@ static int add_shared(const struct ph_mailbox *mailbox, void *ctx)
     int result = add_mailbox(&named, listing);
     if (result == 0) {
         struct entry *entry = &listing->entries[listing->count - 1];
-        entry->mailbox.user = ph_arena_bytes(listing->arena, mailbox->user);
+        entry->mailbox.user = ph_id_copy(listing->arena, mailbox->user);
         entry->mailbox.name = ph_arena_bytes(listing->arena, mailbox->name);
     }
     listing->shared_count += listing->count - before;
@@ -374,7 +375,7 @@ static bool may_match_others(struct ph_bytes pattern)
 /* Reports whether a pattern starts with that namespace of James. */
 static bool asks_for_james(const struct listing *listing, struct ph_bytes namespace)
 {
-    for (size_t i = 0; listing->session->james_mailboxes != NULL && i < listing->args->pattern_count; i++) {
+    for (size_t i = 0; listing->session->has_james_names && i < listing->args->pattern_count; i++) {
         if (ph_bytes_starts(listing->patterns[i], namespace)) {
             return true;
         }
@@ -390,7 +391,9 @@ static void add_james_names(struct listing *listing)
     const size_t count = wants_own || wants_others ? listing->count : 0;
     for (size_t i = 0; i < count; i++) {
         struct entry alias = listing->entries[i];
-        alias.name = ph_james_name_format(ph_bytes_str(listing->session->user), alias.name, listing->arena);
+        alias.name = ph_james_name_format(
+            ph_owner_address(listing->session->mailboxes, ph_imap_user(listing->session)), alias.name,
+            listing->arena);
         const bool is_own = ph_bytes_starts(alias.name, PH_BYTES(PH_JAMES_PRIVATE));
         if ((alias.exists || alias.is_subscribed) && (is_own ? wants_own : wants_others)) {
             add_levels(listing, alias.name);

@@ -38,7 +38,7 @@ static void end_login(struct ph_conn *conn, const struct ph_imap_session *sessio
                       const struct ph_error *failure, const char *why)
 {
     struct ph_log_line line;
-    ph_conn_login_ended(conn, &line, ph_login_user(session->login), failure, why, session->command_us);
+    ph_conn_login_ended(conn, &line, ph_login_name(session->login), failure, why, session->command_us);
     ph_log_end(&line);
 }
 
@@ -78,12 +78,12 @@ static enum ph_step enter(struct ph_conn *conn, struct ph_imap_session *session)
         ph_imap_forget_login(session);
         return ph_imap_no(conn, session, "[LIMIT] Too many connections of this user, try again later");
     }
-    session->user = ph_bytes_dup(ph_login_user(session->login));
+    session->user = ph_bytes_dup(ph_login_user(session->login).text);
     session->by = (struct ph_by){"imap", ph_conn_id(conn), ph_conn_peer(conn), ph_conn_credential(conn)};
-    ph_conn_set_user(conn, session->user);
+    ph_conn_set_user(conn, ph_imap_user(session));
     ph_imap_forget_login(session);
     ph_conn_watch_user(conn);
-    ph_defaults_apply(context->mailboxes, ph_bytes_str(session->user));
+    ph_defaults_apply(context->mailboxes, ph_imap_user(session));
     session->state = PH_IMAP_AUTHENTICATED;
     ph_conn_set_timeout(conn, ph_imap_timeout_ms(context));
 

@@ -26,7 +26,7 @@ static enum ph_step answer(struct ph_conn *conn, struct ph_imap_session *session
 static void note_own(struct ph_conn *conn, struct ph_imap_session *session, enum ph_feed_change change,
                      const struct ph_imap_place *place)
 {
-    if (ph_bytes_eq(place->user, ph_bytes_str(session->user))) {
+    if (ph_id_eq(place->user, ph_imap_user(session))) {
         ph_imap_own_name(conn, session, change, place->name);
     }
 }
@@ -59,7 +59,7 @@ enum ph_step ph_imap_create(struct ph_conn *conn, struct ph_imap_session *sessio
     if (would_be_lost(conn, session, command->mailbox.mailbox)) {
         return ph_imap_no(conn, session, needs_nfc);
     }
-    if (ph_bytes_eq(place.user, access.user) && ph_mailbox_name_is_inbox(place.name)) {
+    if (ph_id_eq(place.user, access.user) && ph_mailbox_name_is_inbox(place.name)) {
         result = ph_fail(&err, PH_ECONFLICT, "INBOX already exists");
     } else if (command->mailbox.has_use) {
         result = ph_mailbox_create_for(mailboxes_of(conn), &access, place.user, place.name, uses, &err);
@@ -110,7 +110,7 @@ enum ph_step ph_imap_rename(struct ph_conn *conn, struct ph_imap_session *sessio
     struct ph_imap_place from = ph_imap_place_of(session, command->mailbox.mailbox);
     struct ph_imap_place to = ph_imap_place_of(session, command->mailbox.to);
     struct ph_error err = {0};
-    if (!ph_bytes_eq(from.user, to.user)) {
+    if (!ph_id_eq(from.user, to.user)) {
         return ph_imap_no(conn, session, "[CANNOT] Cannot move a mailbox to another user");
     }
     if (would_be_lost(conn, session, command->mailbox.to)) {

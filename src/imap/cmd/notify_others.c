@@ -197,7 +197,7 @@ static int add_reported(const struct ph_mailbox *mailbox, void *ctx)
         return PH_ELIMIT;
     }
     one.mailbox.name = ph_arena_bytes(report->arena, mailbox->name);
-    one.mailbox.user = ph_arena_bytes(report->arena, mailbox->user);
+    one.mailbox.user = ph_id_copy(report->arena, mailbox->user);
     report->mailboxes[report->count++] = one;
     return 0;
 }

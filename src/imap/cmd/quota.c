@@ -4,6 +4,7 @@
  * listed, and an account without a limit has no root.
  */
 #include "mailbox/user/quota.h"
+#include "mailbox/owner.h"
 
 #include "account/domain_settings.h"
 #include "imap/format.h"
@@ -77,9 +78,14 @@ enum ph_step ph_imap_getquota(struct ph_conn *conn, struct ph_imap_session *sess
     struct ph_quota quota;
     struct ph_error err = {0};
     struct ph_mailboxes *mailboxes = ph_imap_context_of(conn)->mailboxes;
-    const bool is_domain = ph_bytes_eq(command->mailbox.mailbox, ph_domain_of(access.user));
-    int result = is_domain ? ph_quota_get_total(mailboxes, access.user, &quota, &err)
-                           : ph_quota_get(mailboxes, &access, command->mailbox.mailbox, &quota, &err);
+    const struct ph_bytes address = ph_owner_address(mailboxes, access.user);
+    const bool is_domain = ph_bytes_eq(command->mailbox.mailbox, ph_domain_of(address));
+    int result = PH_EDENIED;
+    if (is_domain) {
+        result = ph_quota_get_total(mailboxes, access.user, &quota, &err);
+    } else if (ph_bytes_eq(command->mailbox.mailbox, address)) {
+        result = ph_quota_get(mailboxes, &access, access.user, &quota, &err);
+    }
     if (result == PH_EDENIED || (result == PH_OK && is_domain && !has_limit(&quota))) {
         /* Who has an account here is nobody's business. */
         return ph_imap_no(conn, session, "[NONEXISTENT] No such quota root");
@@ -98,7 +104,7 @@ enum ph_step ph_imap_getquotaroot(struct ph_conn *conn, struct ph_imap_session *
     struct ph_access access = ph_imap_access(session);
     struct ph_quota quotas[ROOTS];
     struct ph_error err = {0};
-    if (!ph_bytes_eq(ph_imap_place_of(session, command->mailbox.mailbox).user, access.user)) {
+    if (!ph_id_eq(ph_imap_place_of(session, command->mailbox.mailbox).user, access.user)) {
         /* How full somebody else's account is does not follow from what he shares. */
         ph_buf_str(ph_conn_out(conn), "* QUOTAROOT ");
         ph_imap_put_mailbox(ph_conn_out(conn), session, command->mailbox.mailbox);
@@ -106,7 +112,8 @@ enum ph_step ph_imap_getquotaroot(struct ph_conn *conn, struct ph_imap_session *
         return ph_imap_ok(conn, session, "Done");
     }
     struct ph_mailboxes *mailboxes = ph_imap_context_of(conn)->mailboxes;
-    const struct ph_bytes roots[ROOTS] = {access.user, ph_domain_of(access.user)};
+    const struct ph_bytes address = ph_owner_address(mailboxes, access.user);
+    const struct ph_bytes roots[ROOTS] = {address, ph_domain_of(address)};
     if (ph_quota_get(mailboxes, &access, access.user, &quotas[0], &err) != PH_OK ||
         ph_quota_get_total(mailboxes, access.user, &quotas[1], &err) != PH_OK) {
         return ph_imap_fail(conn, session, &err);

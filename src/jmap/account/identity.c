@@ -147,6 +147,21 @@ static int compare_subjects(const void *first, const void *second)
     return strcmp(*(const char *const *)first, *(const char *const *)second);
 }
 
+/* A group or an alias is known to clients by its first address, unless another one in ALL has that too. */
+static const char *granted_id(const json_t *all, struct ph_bytes subject, struct ph_arena *arena)
+{
+    const struct ph_id id = ph_term_id(subject);
+    const struct ph_bytes key =
+        ph_bytes_eq(subject, ph_term_holder(id, arena)) ? ph_id_first_address(id.text) : subject;
+    const char *text =
+        ph_arena_printf(arena, GRANTED "%016llx", (unsigned long long)XXH3_64bits(key.ptr, key.len));
+    size_t index = 0;
+    return find(all, text, &index) == NULL
+               ? text
+               : ph_arena_printf(arena, GRANTED "%016llx",
+                                 (unsigned long long)XXH3_64bits(subject.ptr, subject.len));
+}
+
 /* Appends the granted identities, in an order that is the same on every server. A group whose members cannot be read grants
  * nothing, so that users keep their other identities while the directory is down. */
 static void add_granted(struct ph_jmap_call *call, json_t *all)
@@ -166,7 +181,7 @@ static void add_granted(struct ph_jmap_call *call, json_t *all)
          item != NULL; item = item->next) {
         if (item->access.may_send) {
             ph_array_push(&subjects,
-                          ph_arena_strdup(&call->arena, ph_term_account(accounts, item->user, &call->arena)));
+                          ph_arena_strdup(&call->arena, ph_term_account(item->user, &call->arena)));
         }
     }
     if (subjects.count > 1) {
@@ -174,12 +189,11 @@ static void add_granted(struct ph_jmap_call *call, json_t *all)
     }
     for (size_t i = 0; i < subjects.count; i++) {
         const struct ph_bytes subject = ph_bytes_str(subjects.items[i]);
-        const struct ph_bytes name = ph_term_name(accounts, subject, &call->arena);
-        const struct ph_bytes email = name.len == 0 ? name : ph_user_address(accounts, name, &call->arena);
+        const struct ph_id id = ph_term_id(subject);
+        const struct ph_bytes email =
+            ph_user_is_current(accounts, id) ? ph_user_address(accounts, id, &call->arena) : PH_BYTES("");
         if (email.len > 0 && !has_email(all, email)) {
-            const char *id = ph_arena_printf(&call->arena, GRANTED "%016llx",
-                                             (unsigned long long)XXH3_64bits(subject.ptr, subject.len));
-            json_array_append_new(all, fresh(id, ph_jmap_text(email)));
+            json_array_append_new(all, fresh(granted_id(all, subject, &call->arena), ph_jmap_text(email)));
         }
     }
     ph_array_fini(&subjects);
@@ -209,8 +223,9 @@ static void take_entry(struct ph_jmap_call *call, const struct ph_metadata_entry
 static int read_default_name(struct ph_jmap_call *call, const json_t *identity, struct ph_bytes *out_name,
                              struct ph_error *err)
 {
-    const struct ph_bytes user =
-        is_granted(id_of(identity)) ? ph_bytes_str(email_of(identity)) : call->request->access.user;
+    const struct ph_id user = is_granted(id_of(identity)) ? ph_user_id(call->request->jmap->accounts,
+                                                                       ph_bytes_str(email_of(identity)))
+                                                          : call->request->access.user;
     return ph_user_display_name(call->request->jmap->accounts, user, &call->arena, out_name, err);
 }
 
@@ -399,14 +414,14 @@ int ph_jmap_identity_changes(struct ph_jmap_call *call)
 int ph_jmap_check_sender(struct ph_jmap_call *call, const char *email)
 {
     const struct ph_jmap *jmap = call->request->jmap;
-    struct ph_bytes user = call->request->access.user;
+    struct ph_id user = call->request->access.user;
     struct ph_bytes canonical;
     /* It goes into fields of the message: nothing but an address may. */
     if (strpbrk(email, "<>\r\n\t\"") != NULL ||
         ph_address_canonical(ph_bytes_str(email), &call->arena, &canonical, call->err) != PH_OK) {
         return ph_fail(call->err, PH_EDENIED, "invalid email address");
     }
-    return ph_bytes_ieq(ph_bytes_str(email), user)
+    return ph_bytes_ieq(ph_bytes_str(email), ph_jmap_user_name(call->request))
                ? PH_OK
                : ph_deliveries_check_sender(jmap->deliveries, user, ph_bytes_str(email), &call->arena,
                                             call->err);

@@ -63,7 +63,7 @@ static int find_blob(struct ph_jmap_call *call, const char *id, struct ph_arena 
                      const struct ph_script_info **out_info)
 {
     struct ph_script_list list = {0};
-    const bool is_possible = id[0] == 's' && ph_bytes_eq(call->request->owner, call->request->access.user);
+    const bool is_possible = id[0] == 's' && ph_id_eq(call->request->owner, call->request->access.user);
     const int result = is_possible ? ph_jmap_sieve_list(call, arena, &list) : PH_OK;
     *out_info = NULL;
     for (size_t i = 0; result == PH_OK && i < list.count; i++) {

@@ -250,7 +250,7 @@ static void log_message(const struct ph_jmap_call *call, const struct ph_deliver
     ph_log_begin(&line, call->request->jmap->log, PH_LOG_INFO, "message");
     ph_log_str(&line, "protocol", "jmap");
     ph_log_str(&line, "id", ph_delivery_id(delivery));
-    ph_log_bytes(&line, "user", call->request->access.user);
+    ph_log_bytes(&line, "user", ph_jmap_user_name(call->request));
     ph_log_str(&line, "sender", sender);
     ph_log_u64(&line, "recipients", ph_delivery_recipient_count(delivery));
     ph_log_u64(&line, "size", ph_delivery_size(delivery));

@@ -8,9 +8,8 @@
 #include "jmap/jmap-private.h"
 #include "store/account/submission.h"
 
-int ph_submission_append(const struct ph_submission_store *store, struct ph_bytes user,
-                         const struct ph_uuid *id, json_t *event, struct ph_uuid *out_event_id,
-                         struct ph_error *err)
+int ph_submission_append(const struct ph_submission_store *store, struct ph_id user, const struct ph_uuid *id,
+                         json_t *event, struct ph_uuid *out_event_id, struct ph_error *err)
 {
     char *text = json_dumps(event, JSON_COMPACT);
     json_decref(event);
@@ -92,14 +91,13 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
         json_object_set_new(statuses, message->recipients[outcomes[i].recipient].address, status_of(result));
     }
     const struct ph_submission_store *store = ctx;
-    PH_LOCAL_ARENA(arena);
-    struct ph_bytes user;
-    return json_object_size(statuses) > 0 && ph_queued_user(store->accounts, message, &arena, &user)
+    struct ph_id user;
+    return json_object_size(statuses) > 0 && ph_queued_user(store->accounts, message, &user)
                ? ph_submission_append(store, user, &id, json_pack("{s:O}", "status", statuses), NULL, err)
                : PH_OK;
 }
 
-int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,
+int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_id user,
                                  const struct ph_uuid *id, const char *const *addresses, unsigned count,
                                  struct ph_error *err)
 {

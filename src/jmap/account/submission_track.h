@@ -22,9 +22,8 @@ struct ph_submission_store {
 };
 
 /* Stores EVENT, whose reference it takes. submission_log.h describes the events. OUT_EVENT_ID may be NULL. */
-int ph_submission_append(const struct ph_submission_store *store, struct ph_bytes user,
-                         const struct ph_uuid *id, json_t *event, struct ph_uuid *out_event_id,
-                         struct ph_error *err) PH_MUST_USE;
+int ph_submission_append(const struct ph_submission_store *store, struct ph_id user, const struct ph_uuid *id,
+                         json_t *event, struct ph_uuid *out_event_id, struct ph_error *err) PH_MUST_USE;
 
 /* Returns false if MESSAGE did not come from JMAP. */
 bool ph_submission_of(const struct ph_queue_message *message, struct ph_uuid *out_id);
@@ -36,7 +35,7 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
                         struct ph_error *err) PH_MUST_USE;
 
 /* Records that an administrator deleted the COUNT recipients ADDRESSES from the queue, or with none the whole message. */
-int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,
+int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_id user,
                                  const struct ph_uuid *id, const char *const *addresses, unsigned count,
                                  struct ph_error *err) PH_MUST_USE;
 

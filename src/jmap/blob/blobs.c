@@ -114,7 +114,7 @@ static int find_upload(struct ph_jmap_call *call, const struct ph_uuid *id, stru
 {
     struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
     struct ph_mailbox *uploads = ph_arena_zalloc(&call->arena, sizeof *uploads);
-    struct ph_bytes user = ph_hidden_user(call->request->access.user, PH_HIDDEN_UPLOADS, &call->arena);
+    struct ph_id user = ph_hidden_user(call->request->access.user, PH_HIDDEN_UPLOADS, &call->arena);
     int result =
         ph_mailbox_open(mailboxes, &server, user, PH_BYTES("INBOX"), &call->arena, uploads, call->err);
     return result == PH_OK ? ph_emails_read(mailboxes, &server, uploads, 1, id, 1, NULL, &call->arena,
@@ -181,7 +181,7 @@ int ph_jmap_read_blob(struct ph_jmap_call *call, const char *id, struct ph_spool
 static int keep_upload(struct ph_jmap_call *call, struct ph_spool *content, struct ph_uuid *out_id)
 {
     const struct ph_jmap *jmap = call->request->jmap;
-    struct ph_bytes user = ph_hidden_user(call->request->access.user, PH_HIDDEN_UPLOADS, &call->arena);
+    struct ph_id user = ph_hidden_user(call->request->access.user, PH_HIDDEN_UPLOADS, &call->arena);
     const struct ph_bytes inbox = PH_BYTES("INBOX");
     struct ph_spool whole;
     struct ph_uploads uploads = {0};

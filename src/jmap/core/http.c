@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "account/account_state.h"
 #include "auth/delegated.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -91,7 +90,7 @@ static enum ph_jmap_endpoint find_endpoint(const struct ph_http_request *request
 
 /* False with a response. */
 static bool let_in(const struct ph_jmap *jmap, const struct ph_http_request *request, struct ph_arena *arena,
-                   struct ph_bytes *out_user, const char **out_credential, struct ph_http_response *response)
+                   struct ph_id *out_user, const char **out_credential, struct ph_http_response *response)
 {
     struct ph_error err = {0};
     const struct ph_jmap_credentials given = ph_jmap_credentials_of(request);
@@ -102,7 +101,7 @@ static bool let_in(const struct ph_jmap *jmap, const struct ph_http_request *req
     allow_origins(response);
     if (result == PH_OK) {
         (void)ph_fail(&err, PH_ELIMIT, "too many connections of this user");
-        ph_jmap_log_failed_login(jmap, &given, *out_user, &err);
+        ph_jmap_log_failed_login(jmap, &given, ph_user_name(jmap->accounts, *out_user), &err);
         ph_jmap_problem(response, 429, NULL, NULL, "too many connections of this user, try again later");
     } else if (result == PH_EDENIED || result == PH_EINVALID) {
         ph_jmap_problem(response, 401, NULL, NULL,
@@ -134,7 +133,7 @@ bool ph_jmap_admit(void *ctx, const struct ph_http_request *request, uint64_t *o
 {
     const struct ph_jmap *jmap = ctx;
     struct ph_arena arena;
-    struct ph_bytes user;
+    struct ph_id user;
     enum ph_jmap_endpoint endpoint = find_endpoint(request, response);
     if (endpoint == PH_JMAP_NOWHERE) {
         return false;
@@ -210,8 +209,8 @@ static void answer_file(struct ph_jmap_request *jmap_request, const struct ph_ht
 struct visit {
     struct ph_jmap_visitors *visitors;
     enum ph_jmap_endpoint endpoint;
-    struct ph_bytes user;
-    uint8_t name[];
+    struct ph_id user;
+    uint8_t text[];
 };
 
 static void end_visit(void *ctx)
@@ -221,18 +220,18 @@ static void end_visit(void *ctx)
     free(visit);
 }
 
-static void leave_when_sent(const struct ph_jmap *jmap, struct ph_bytes user, enum ph_jmap_endpoint endpoint,
+static void leave_when_sent(const struct ph_jmap *jmap, struct ph_id user, enum ph_jmap_endpoint endpoint,
                             struct ph_http_response *response)
 {
-    struct visit *visit = ph_alloc(sizeof *visit + user.len);
-    *visit = (struct visit){jmap->visitors, endpoint, {visit->name, user.len}};
-    memcpy(visit->name, user.ptr, user.len);
+    struct visit *visit = ph_alloc(sizeof *visit + user.text.len);
+    *visit = (struct visit){jmap->visitors, endpoint, {{visit->text, user.text.len}}};
+    memcpy(visit->text, user.text.ptr, user.text.len);
     response->sent = end_visit;
     response->sent_ctx = visit;
 }
 
 /* Whose last answer has just gone out may be ahead of us, and so may the end of a page that is loaded anew. */
-bool ph_jmap_enter(const struct ph_jmap *jmap, struct ph_bytes user, enum ph_jmap_endpoint endpoint)
+bool ph_jmap_enter(const struct ph_jmap *jmap, struct ph_id user, enum ph_jmap_endpoint endpoint)
 {
     for (unsigned waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms += PAUSE_MS) {
         if (ph_jmap_visitors_enter(jmap->visitors, user, endpoint, limits[endpoint].requests_max)) {
@@ -243,7 +242,7 @@ bool ph_jmap_enter(const struct ph_jmap *jmap, struct ph_bytes user, enum ph_jma
     return false;
 }
 
-static void leave_events(const struct ph_jmap *jmap, struct ph_bytes user)
+static void leave_events(const struct ph_jmap *jmap, struct ph_id user)
 {
     ph_jmap_visitors_leave(jmap->visitors, user, PH_JMAP_EVENTS);
 }
@@ -288,9 +287,7 @@ void ph_jmap_answer(void *ctx, const struct ph_http_request *request, struct ph_
     const struct ph_jmap *jmap = ctx;
     struct ph_jmap_request jmap_request = {.jmap = jmap,
                                            .by = {.protocol = "jmap", .peer = &request->peer},
-                                           .credentials = ph_jmap_credentials_of(request),
-                                           .login_mark =
-                                               ph_account_states_mark(ph_accounts_states(jmap->accounts))};
+                                           .credentials = ph_jmap_credentials_of(request)};
     enum ph_jmap_endpoint endpoint = find_endpoint(request, response);
     ph_arena_init(&jmap_request.arena, 16U << 10);
     /* Once more: the password may have been changed while the content came in. */
@@ -300,7 +297,7 @@ void ph_jmap_answer(void *ctx, const struct ph_http_request *request, struct ph_
         ph_http_is_of(request, jmap_request.access.user);
         ph_jmap_begin_account(&jmap_request, jmap_request.access.user);
         allow_origins(response);
-        struct ph_bytes user = jmap_request.access.user;
+        struct ph_id user = jmap_request.access.user;
         if (ph_jmap_enter(jmap, user, endpoint)) {
             bool stays = endpoint == PH_JMAP_EVENTS && answer_events(&jmap_request, request, response);
             if (endpoint == PH_JMAP_SOCKET) {

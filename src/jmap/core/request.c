@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "account/name_guard.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "jmap/core/accounts.h"
@@ -136,7 +135,7 @@ void ph_jmap_log_trouble(const struct ph_jmap_call *call, const char *method)
     struct ph_log_line line;
     ph_log_begin(&line, call->request->jmap->log, PH_LOG_WARNING, "trouble");
     ph_log_str(&line, "protocol", "jmap");
-    ph_log_bytes(&line, "user", call->request->access.user);
+    ph_log_bytes(&line, "user", ph_jmap_user_name(call->request));
     ph_log_str(&line, "method", method);
     ph_log_error(&line, call->err);
     ph_log_end(&line);
@@ -234,16 +233,6 @@ static int run_method(struct ph_jmap_call *call, const char *name)
     return result == PH_OK ? method->run(call) : result;
 }
 
-/* Nothing is written or returned once the user's name has changed hands. */
-static int run_guarded(struct ph_jmap_call *call, const char *name)
-{
-    const struct ph_jmap_request *request = call->request;
-    struct ph_name_guard guard;
-    const int result = ph_name_guard_begin_session(&guard, request->jmap->accounts, request->access.user,
-                                                   request->login_mark, call->err);
-    return ph_name_guard_end(&guard, result == PH_OK ? run_method(call, name) : result, call->err);
-}
-
 static void run_call(struct ph_jmap_request *request, const char *name, json_t *arguments, json_t *id)
 {
     struct ph_error err = {0};
@@ -262,7 +251,7 @@ static void run_call(struct ph_jmap_request *request, const char *name, json_t *
         call.answer = json_incref(call.arguments);
     } else if (result == PH_OK) {
         call.answer = json_object();
-        result = run_guarded(&call, name);
+        result = run_method(&call, name);
     }
     if (result == PH_OK) {
         result = ph_jmap_spend(&call, call.answer);

@@ -36,19 +36,29 @@ unsigned ph_jmap_find_capability(const char *uri)
     return 0;
 }
 
-static void mix(void *ctx, struct ph_bytes owner, bool is_read_only)
+struct digest {
+    struct ph_accounts *accounts;
+    uint64_t hash;
+};
+
+static void mix(void *ctx, struct ph_id owner, bool is_read_only)
 {
-    uint64_t *hash = ctx;
-    *hash = XXH3_64bits_withSeed(owner.ptr, owner.len, *hash + is_read_only);
+    struct digest *digest = ctx;
+    const struct ph_bytes name = ph_user_name(digest->accounts, owner);
+    const uint64_t seed = XXH3_64bits_withSeed(owner.text.ptr, owner.text.len, digest->hash + is_read_only);
+    digest->hash = XXH3_64bits_withSeed(name.ptr, name.len, seed);
 }
 
-/* What others share is all that changes while the server runs. */
-const char *ph_jmap_session_state(const struct ph_jmap *jmap, struct ph_bytes user, struct ph_arena *arena)
+/* Only the addresses and what others share change while the server runs. */
+const char *ph_jmap_session_state(const struct ph_jmap *jmap, struct ph_id user, struct ph_arena *arena)
 {
-    uint64_t hash = 0;
+    struct digest digest = {jmap->accounts};
     struct ph_error ignored = {0};
-    return ph_jmap_list_accounts(jmap, user, mix, &hash, &ignored) == PH_OK && hash != 0
-               ? ph_arena_printf(arena, "%s-%016llx", PH_VERSION, (unsigned long long)hash)
+    if (ph_id_is_set(user) && ph_id_is_renamed(ph_accounts_states(jmap->accounts), user)) {
+        mix(&digest, user, false);
+    }
+    return ph_jmap_list_accounts(jmap, user, mix, &digest, &ignored) == PH_OK && digest.hash != 0
+               ? ph_arena_printf(arena, "%s-%016llx", PH_VERSION, (unsigned long long)digest.hash)
                : PH_VERSION;
 }
 
@@ -136,7 +146,7 @@ struct others {
     json_t *accounts;
 };
 
-static void add_other(void *ctx, struct ph_bytes owner, bool is_read_only)
+static void add_other(void *ctx, struct ph_id owner, bool is_read_only)
 {
     const struct others *others = ctx;
     json_t *capabilities_there = json_object();
@@ -146,9 +156,11 @@ static void add_other(void *ctx, struct ph_bytes owner, bool is_read_only)
                                 account_capability(others->jmap, capabilities[i].capability, false));
         }
     }
-    json_object_set_new(others->accounts, ph_jmap_account_id(owner, others->arena),
-                        json_pack("{s:o, s:b, s:b, s:o}", "name", ph_jmap_text(owner), "isPersonal", false,
-                                  "isReadOnly", is_read_only, "accountCapabilities", capabilities_there));
+    json_object_set_new(others->accounts, ph_jmap_account_id(others->jmap, owner, others->arena),
+                        json_pack("{s:o, s:b, s:b, s:o}", "name",
+                                  ph_jmap_text(ph_user_name(others->jmap->accounts, owner)), "isPersonal",
+                                  false, "isReadOnly", is_read_only, "accountCapabilities",
+                                  capabilities_there));
 }
 
 /* Adds the capability of RFC 9749. If the key cannot be read, the session is served without it. */
@@ -165,11 +177,12 @@ static void add_vapid(const struct ph_jmap *jmap, json_t *general)
     ph_buf_fini(&key);
 }
 
-json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request *request,
-                        struct ph_bytes user, struct ph_arena *arena)
+json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request *request, struct ph_id user,
+                        struct ph_arena *arena)
 {
     const char *base = base_url(jmap, request, arena);
-    const char *account = ph_jmap_account_id(user, arena);
+    const char *account = ph_jmap_account_id(jmap, user, arena);
+    const struct ph_bytes name = ph_user_name(jmap->accounts, user);
     json_t *general = json_object();
     json_t *own = json_object();
     json_t *primary = json_object();
@@ -188,7 +201,7 @@ json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request
     if (jmap->pusher != NULL) {
         add_vapid(jmap, general);
     }
-    json_t *accounts = json_pack("{s:{s:o, s:b, s:b, s:o}}", account, "name", ph_jmap_text(user),
+    json_t *accounts = json_pack("{s:{s:o, s:b, s:b, s:o}}", account, "name", ph_jmap_text(name),
                                  "isPersonal", true, "isReadOnly", false, "accountCapabilities", own);
     struct others others = {jmap, arena, accounts};
     struct ph_error err = {0};
@@ -201,7 +214,7 @@ json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request
         return NULL;
     }
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s}", "capabilities", general, "accounts",
-                     accounts, "primaryAccounts", primary, "username", ph_jmap_text(user), "apiUrl",
+                     accounts, "primaryAccounts", primary, "username", ph_jmap_text(name), "apiUrl",
                      url(base, "/jmap/api"), "downloadUrl",
                      url(base, "/jmap/download/{accountId}/{blobId}/{name}?accept={type}"), "uploadUrl",
                      url(base, "/jmap/upload/{accountId}/"), "eventSourceUrl",

@@ -17,9 +17,8 @@ struct talk {
     const struct ph_jmap *jmap;
     struct ph_websocket *socket;
     struct ph_arena arena; /* as long as the socket */
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_jmap_credentials credentials;
-    uint64_t login_mark;
     char *authorization;
     const char *credential;
     struct ph_jmap_watch *watch; /* NULL: nothing is pushed */
@@ -74,8 +73,7 @@ static void run(struct talk *talk, struct ph_bytes text, struct ph_http_response
     struct ph_jmap_request request = {
         .jmap = jmap,
         .by = {.protocol = "jmap", .peer = &talk->credentials.peer, .credential = talk->credential},
-        .credentials = talk->credentials,
-        .login_mark = talk->login_mark};
+        .credentials = talk->credentials};
     struct ph_spool content;
     struct ph_error err = {0};
     ph_arena_init(&request.arena, 16U << 10);
@@ -95,12 +93,12 @@ static void run(struct talk *talk, struct ph_bytes text, struct ph_http_response
 static bool is_let_in(struct talk *talk)
 {
     struct ph_arena arena;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_error err = {0};
     ph_arena_init(&arena, 0);
     const char *credential;
     int result = ph_jmap_find_user(talk->jmap, &talk->credentials, &arena, &user, &credential, &err);
-    bool is_he = result == PH_OK && ph_bytes_eq(user, talk->user);
+    bool is_he = result == PH_OK && ph_id_eq(user, talk->user);
     ph_arena_fini(&arena);
     return is_he;
 }
@@ -280,8 +278,7 @@ void ph_jmap_open_socket(struct ph_jmap_request *request, const struct ph_http_r
     struct talk *talk = ph_zalloc(sizeof *talk);
     talk->jmap = request->jmap;
     ph_arena_init(&talk->arena, 0);
-    talk->user = ph_arena_bytes(&talk->arena, request->access.user);
-    talk->login_mark = request->login_mark;
+    talk->user = ph_id_copy(&talk->arena, request->access.user);
     talk->credential = ph_arena_strdup(&talk->arena, ph_bytes_str(request->by.credential));
     talk->credentials = ph_jmap_credentials_of(http);
     talk->authorization = ph_strdup(talk->credentials.authorization);

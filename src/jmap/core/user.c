@@ -6,7 +6,6 @@
 #include <sodium.h>
 
 #include "account/account_state.h"
-#include "account/identity.h"
 #include "account/last_login.h"
 #include "auth/access.h"
 #include "auth/conn_login.h"
@@ -67,7 +66,7 @@ static void check(struct ph_login *login, const struct ph_jmap_authorization *sa
 
 /* Logins that succeed come with every request, and are not worth a line each; admit counts them. */
 void ph_jmap_log_failed_login(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
-                              struct ph_bytes user, const struct ph_error *failure)
+                              struct ph_bytes name, const struct ph_error *failure)
 {
     struct ph_log_line line;
     char peer[PH_ADDRESS_TEXT_MAX];
@@ -75,7 +74,7 @@ void ph_jmap_log_failed_login(const struct ph_jmap *jmap, const struct ph_jmap_c
     ph_log_begin(&line, jmap->log, PH_LOG_INFO, "login");
     ph_log_str(&line, "protocol", "jmap");
     ph_log_str(&line, "remote", peer);
-    ph_log_bytes(&line, "user", ph_bytes_first(user, PH_LOGIN_LOGGED_USER_MAX));
+    ph_log_bytes(&line, "user", ph_bytes_first(name, PH_LOGIN_LOGGED_USER_MAX));
     ph_log_str(&line, "result", ph_error_name(failure->code));
     ph_log_str(&line, "reason", failure->text);
     ph_log_end(&line);
@@ -84,16 +83,10 @@ void ph_jmap_log_failed_login(const struct ph_jmap *jmap, const struct ph_jmap_c
 
 static int find_owner(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
                       const struct ph_address *peer, struct ph_bytes token, struct ph_arena *arena,
-                      struct ph_bytes *out_user, const char **out_credential, struct ph_error *err)
+                      struct ph_id *out_user, const char **out_credential, struct ph_error *err)
 {
     struct ph_bytes name = {0};
-    int64_t created_ms = 0;
-    int result = ph_token_check_user(ph_mailboxes_db(jmap->mailboxes), jmap->clock, token, arena, out_user,
-                                     &name, &created_ms, err);
-    if (result == PH_OK &&
-        created_ms < ph_identity_earliest_ms(ph_accounts_states(jmap->accounts), *out_user)) {
-        result = ph_fail(err, PH_EDENIED, "the token belongs to an earlier user of that name");
-    }
+    int result = ph_token_check_user(jmap->accounts, jmap->clock, token, arena, out_user, &name, err);
     result = result == PH_OK ? ph_auth_check_account(jmap->auth, *out_user, err) : result;
     result = result == PH_OK ? ph_access_check(jmap->accounts, *out_user, "jmap", peer, err) : result;
     if (result == PH_OK) {
@@ -103,7 +96,7 @@ static int find_owner(const struct ph_jmap *jmap, const struct ph_jmap_credentia
     }
     if (result == PH_EDENIED || result == PH_ENOTFOUND) {
         err->code = PH_EDENIED;
-        ph_jmap_log_failed_login(jmap, given, *out_user, err);
+        ph_jmap_log_failed_login(jmap, given, ph_user_name(jmap->accounts, *out_user), err);
     }
     return result == PH_ENOTFOUND ? PH_EDENIED : result;
 }
@@ -120,7 +113,7 @@ static void format_mark(char kind, const uint8_t hash[PH_TOKEN_HASH], char out_m
 }
 
 /* Of what the store keeps of the password: it is another whenever the password is. */
-static int mark_password(const struct ph_jmap *jmap, struct ph_bytes user, char out_mark[MARK],
+static int mark_password(const struct ph_jmap *jmap, struct ph_id user, char out_mark[MARK],
                          struct ph_error *err)
 {
     struct ph_arena arena;
@@ -136,18 +129,14 @@ static int mark_password(const struct ph_jmap *jmap, struct ph_bytes user, char 
     return result == PH_ENOTFOUND ? PH_EDENIED : result;
 }
 
-static int check_app_password(const struct ph_jmap *jmap, struct ph_bytes user, const uint8_t *hash,
+static int check_app_password(const struct ph_jmap *jmap, struct ph_id user, const uint8_t *hash,
                               struct ph_error *err)
 {
-    const struct ph_app_password_use use = {
-        .user = user,
-        .hash = hash,
-        .protocol = "jmap",
-        .earliest_ms = ph_identity_earliest_ms(ph_accounts_states(jmap->accounts), user)};
-    return ph_app_password_check(ph_mailboxes_db(jmap->mailboxes), &use, err);
+    const struct ph_app_password_use use = {.user = user, .hash = hash, .protocol = "jmap"};
+    return ph_app_password_check(jmap->accounts, &use, err);
 }
 
-static int mark_basic(const struct ph_jmap *jmap, struct ph_bytes user, struct ph_bytes password,
+static int mark_basic(const struct ph_jmap *jmap, struct ph_id user, struct ph_bytes password,
                       char out_mark[MARK], struct ph_error *err)
 {
     uint8_t hash[PH_APP_PASSWORD_HASH];
@@ -159,8 +148,8 @@ static int mark_basic(const struct ph_jmap *jmap, struct ph_bytes user, struct p
     return result == PH_ENOTFOUND ? mark_password(jmap, user, out_mark, err) : result;
 }
 
-int ph_jmap_mark(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials,
-                 struct ph_bytes user, struct ph_arena *arena, const char **out_mark, struct ph_error *err)
+int ph_jmap_mark(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials, struct ph_id user,
+                 struct ph_arena *arena, const char **out_mark, struct ph_error *err)
 {
     char mark[MARK] = "";
     uint8_t hash[PH_TOKEN_HASH] = {0};
@@ -182,7 +171,7 @@ int ph_jmap_mark(const struct ph_jmap *jmap, const struct ph_jmap_credentials *c
 }
 
 /* Checks the mark of an app password or of the OIDC provider's tokens. */
-static int check_delegated_mark(const struct ph_jmap *jmap, struct ph_bytes user, const char *mark,
+static int check_delegated_mark(const struct ph_jmap *jmap, struct ph_id user, const char *mark,
                                 struct ph_error *err)
 {
     uint8_t hash[PH_APP_PASSWORD_HASH] = {0};
@@ -198,8 +187,7 @@ static int check_delegated_mark(const struct ph_jmap *jmap, struct ph_bytes user
     return result;
 }
 
-int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const char *mark,
-                       struct ph_error *err)
+int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_id user, const char *mark, struct ph_error *err)
 {
     char now[MARK];
     uint8_t hash[PH_TOKEN_HASH];
@@ -217,7 +205,7 @@ int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const c
     }
     if (mark[0] == 't') {
         return sodium_hex2bin(hash, sizeof hash, mark + 2, MARK - 3, NULL, &len, NULL) == 0
-                   ? ph_token_check_hash(ph_mailboxes_db(jmap->mailboxes), jmap->clock, hash, user, err)
+                   ? ph_token_check_hash(jmap->accounts, jmap->clock, hash, user, err)
                    : ph_fail(err, PH_EDENIED, "no credentials");
     }
     const char *refusal = ph_second_factor_refusal(jmap->accounts, user, "jmap");
@@ -236,11 +224,11 @@ struct ph_jmap_credentials ph_jmap_credentials_of(const struct ph_http_request *
 }
 
 int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
-                      struct ph_arena *arena, struct ph_bytes *out_user, const char **out_credential,
+                      struct ph_arena *arena, struct ph_id *out_user, const char **out_credential,
                       struct ph_error *err)
 {
     struct ph_jmap_authorization said;
-    *out_user = PH_BYTES("");
+    *out_user = PH_NO_ID;
     ph_account_states_await_fresh(ph_accounts_states(jmap->accounts));
     int result = ph_jmap_authorization_parse(given->authorization, &said, err);
     if (result != PH_OK) {
@@ -256,23 +244,30 @@ int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentia
     struct ph_login *login = ph_login_new(jmap->auth, peer, "jmap");
     check(login, &said);
     if (ph_login_state(login) == PH_LOGIN_OK) {
-        *out_user = ph_arena_bytes(arena, ph_login_user(login));
+        *out_user = ph_id_copy(arena, ph_login_user(login));
         *out_credential = ph_arena_strdup(arena, ph_bytes_str(ph_login_credential(login)));
     } else {
         result = ph_fail(err, ph_login_error(login)->code, "%s", ph_login_error(login)->text);
-        ph_jmap_log_failed_login(jmap, given, ph_login_user(login), ph_login_error(login));
+        ph_jmap_log_failed_login(jmap, given, ph_login_name(login), ph_login_error(login));
     }
     ph_login_free(&login);
     ph_buf_wipe(&said.decoded);
     return result;
 }
 
-/* The name itself, as an id may be written (RFC 8620 section 1.2): so it is the same on every node. */
-const char *ph_jmap_account_id(struct ph_bytes user, struct ph_arena *arena)
+struct ph_bytes ph_jmap_user_name(const struct ph_jmap_request *request)
 {
-    struct ph_buf text = PH_BUF(user.len * 2 + 8);
+    return ph_id_is_set(request->access.user) ? ph_user_name(request->jmap->accounts, request->access.user)
+                                              : PH_BYTES("");
+}
+
+/* The seed's name, as an id may be written (RFC 8620 section 1.2): so it is the same on every node, and after a rename. */
+const char *ph_jmap_account_id(const struct ph_jmap *jmap, struct ph_id user, struct ph_arena *arena)
+{
+    const struct ph_bytes name = ph_id_seed(ph_accounts_states(jmap->accounts), user).name;
+    struct ph_buf text = PH_BUF(name.len * 2 + 8);
     ph_buf_byte(&text, 'u');
-    ph_base64_encode(user, &text);
+    ph_base64_encode(name, &text);
     for (size_t i = 0; i < text.len; i++) {
         text.ptr[i] = text.ptr[i] == '+' ? '-' : text.ptr[i] == '/' ? '_' : text.ptr[i];
     }

@@ -54,21 +54,20 @@ static struct visitor *find(struct ph_jmap_visitors *visitors, uint64_t who)
     return &visitors->list[i];
 }
 
-bool ph_jmap_visitors_enter(struct ph_jmap_visitors *visitors, struct ph_bytes user, unsigned kind,
-                            unsigned max)
+bool ph_jmap_visitors_enter(struct ph_jmap_visitors *visitors, struct ph_id user, unsigned kind, unsigned max)
 {
     pthread_mutex_lock(&visitors->lock);
-    struct visitor *visitor = find(visitors, XXH3_64bits_withSeed(user.ptr, user.len, kind));
+    struct visitor *visitor = find(visitors, XXH3_64bits_withSeed(user.text.ptr, user.text.len, kind));
     bool may_enter = visitor->count < max;
     visitor->count += may_enter ? 1 : 0;
     pthread_mutex_unlock(&visitors->lock);
     return may_enter;
 }
 
-void ph_jmap_visitors_leave(struct ph_jmap_visitors *visitors, struct ph_bytes user, unsigned kind)
+void ph_jmap_visitors_leave(struct ph_jmap_visitors *visitors, struct ph_id user, unsigned kind)
 {
     pthread_mutex_lock(&visitors->lock);
-    struct visitor *visitor = find(visitors, XXH3_64bits_withSeed(user.ptr, user.len, kind));
+    struct visitor *visitor = find(visitors, XXH3_64bits_withSeed(user.text.ptr, user.text.len, kind));
     if (--visitor->count == 0) {
         *visitor = visitors->list[--visitors->count];
     }

@@ -8,7 +8,7 @@
 
 struct ph_jmap_append {
     struct ph_spool *content; /* lines end in CRLF; never empty */
-    struct ph_bytes user;     /* whose mailboxes */
+    struct ph_id user;        /* whose mailboxes */
     const struct ph_bytes *names;
     size_t name_count; /* at least one; a mailbox that is missing is made only where is_hidden */
     unsigned flags;

@@ -409,7 +409,9 @@ static int put_header(struct composing *composing, const json_t *root)
         struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
         const struct ph_jmap_request *request = composing->call->request;
         struct ph_arena *arena = &composing->call->arena;
-        struct ph_bytes user = ph_user_address(request->jmap->accounts, request->access.user, arena);
+        struct ph_bytes user = ph_id_is_set(request->access.user)
+                                   ? ph_user_address(request->jmap->accounts, request->access.user, arena)
+                                   : PH_BYTES("");
         char text[PH_UUID_TEXT_LEN + 1];
         ph_jmap_uuid(&id, text);
         struct ph_bytes domain = ph_idna_address(ph_bytes_from(user, ph_bytes_find(user, '@')), arena);

@@ -132,7 +132,7 @@ static void compose(const json_t *record)
     struct ph_error err = {0};
     struct ph_uuid_gen ids;
     const struct ph_jmap_supply supply = {&ids, read_blob};
-    struct ph_jmap_request request = {.jmap = &jmap, .access.user = PH_BYTES("alice@example.org")};
+    struct ph_jmap_request request = {.jmap = &jmap};
     struct ph_jmap_call call = {.request = &request, .err = &err};
     struct ph_jmap_refusal refusal = {0};
     struct ph_spool out;

@@ -51,16 +51,15 @@ void ph_jmap_folder_cache_free(struct ph_jmap_folder_cache **cache)
 
 static bool has_user(const void *slot, const void *user)
 {
-    return ph_bytes_eq(((const struct slot *)slot)->folders->mailboxes[0].user,
-                       *(const struct ph_bytes *)user);
+    return ph_id_eq(((const struct slot *)slot)->folders->mailboxes[0].user, *(const struct ph_id *)user);
 }
 
-struct ph_jmap_folders *ph_jmap_folder_cache_get(struct ph_jmap_folder_cache *cache, struct ph_bytes user,
+struct ph_jmap_folders *ph_jmap_folder_cache_get(struct ph_jmap_folder_cache *cache, struct ph_id user,
                                                  uint64_t version)
 {
     struct ph_jmap_folders *folders = NULL;
     pthread_mutex_lock(&cache->lock);
-    struct slot *slot = ph_cache_peek(&cache->slots, ph_hash_bytes(user), has_user, &user);
+    struct slot *slot = ph_cache_peek(&cache->slots, ph_hash_bytes(user.text), has_user, &user);
     if (slot != NULL && slot->version == version) {
         ph_cache_renew(&cache->slots, slot, ++cache->uses);
         folders = slot->folders;
@@ -76,12 +75,12 @@ void ph_jmap_folder_cache_put(struct ph_jmap_folder_cache *cache, struct ph_jmap
     if (folders->count < FOLDERS_MIN || folders->count > FOLDERS_MAX) {
         return;
     }
-    const struct ph_bytes user = folders->mailboxes[0].user;
+    const struct ph_id user = folders->mailboxes[0].user;
     const struct slot slot = {.version = version, .folders = folders};
     struct slot replaced;
     atomic_fetch_add(&folders->refs, 1);
     pthread_mutex_lock(&cache->lock);
-    ph_cache_put(&cache->slots, ph_hash_bytes(user), has_user, &user, ++cache->uses, &slot, &replaced);
+    ph_cache_put(&cache->slots, ph_hash_bytes(user.text), has_user, &user, ++cache->uses, &slot, &replaced);
     pthread_mutex_unlock(&cache->lock);
     release_slot(&replaced);
 }

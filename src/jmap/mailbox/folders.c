@@ -9,7 +9,7 @@
 #include "jmap/email/mail.h"
 #include "jmap/mailbox/folder_cache.h"
 #include "jmap/state/logged.h"
-#include "mailbox/acl/other_users.h"
+#include "mailbox/acl/owners.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
@@ -77,7 +77,7 @@ static int add(const struct ph_mailbox *mailbox, void *ctx)
     }
     struct ph_mailbox *kept = &folders->mailboxes[folders->count++];
     *kept = *mailbox;
-    kept->user = ph_arena_bytes(&folders->arena, mailbox->user);
+    kept->user = ph_id_copy(&folders->arena, mailbox->user);
     kept->name = ph_arena_bytes(&folders->arena, mailbox->name);
     ph_uses_see(&reading->uses, kept);
     return PH_OK;
@@ -196,7 +196,7 @@ static int add_shared(const struct ph_mailbox *mailbox, void *ctx)
     const struct shared *shared = ctx;
     const struct ph_jmap_request *request = shared->call->request;
     unsigned rights;
-    if (!ph_bytes_eq(mailbox->user, request->owner)) {
+    if (!ph_id_eq(mailbox->user, request->owner)) {
         return PH_OK;
     }
     int result =
@@ -209,10 +209,11 @@ static int add_subscribed_there(struct ph_bytes name, void *ctx)
 {
     const struct shared *shared = ctx;
     const struct ph_jmap_request *request = shared->call->request;
-    struct ph_bytes owner;
+    struct ph_id owner;
     struct ph_bytes mailbox;
-    ph_other_users_parse(request->access.user, name, &shared->call->arena, &owner, &mailbox);
-    return ph_bytes_eq(owner, request->owner) ? add_subscribed(mailbox, shared->reading) : PH_OK;
+    ph_owners_parse(request->jmap->mailboxes, request->access.user, name, &shared->call->arena, &owner,
+                    &mailbox);
+    return ph_id_eq(owner, request->owner) ? add_subscribed(mailbox, shared->reading) : PH_OK;
 }
 
 int ph_jmap_subscribe(struct ph_jmap_call *call, struct ph_bytes name, bool is_subscribed)
@@ -222,7 +223,7 @@ int ph_jmap_subscribe(struct ph_jmap_call *call, struct ph_bytes name, bool is_s
     if (ph_jmap_is_own_account(request)) {
         ph_buf_bytes(&known, name);
     } else {
-        ph_other_users_put(&known, request->owner, name);
+        ph_owners_put(request->jmap->mailboxes, &known, request->owner, name);
     }
     /* A name that is too long with its owner's before it is subscribed to by nobody. */
     int result = known.len > PH_MAILBOX_NAME_MAX && !ph_jmap_is_own_account(request)

@@ -27,7 +27,7 @@ static int read_rights(struct ph_jmap_call *call, const struct ph_jmap_folder *f
     struct ph_acl_entry *entries = NULL;
     size_t count = 0;
     if ((folder->rights & PH_RIGHT_ADMINISTER) == 0) {
-        json_object_set_new(rights, ph_arena_strdup(&call->arena, request->access.user),
+        json_object_set_new(rights, ph_arena_strdup(&call->arena, ph_jmap_user_name(request)),
                             letters_of(folder->rights));
         return PH_OK;
     }
@@ -50,6 +50,8 @@ int ph_jmap_james_property(struct ph_jmap_call *call, const struct ph_jmap_folde
     }
     *out_value = ph_jmap_is_own_account(request)
                      ? json_string("Personal")
-                     : json_sprintf("Delegated[%s]", ph_arena_strdup(&call->arena, request->owner));
+                     : json_sprintf("Delegated[%s]",
+                                    ph_arena_strdup(&call->arena,
+                                                    ph_user_name(request->jmap->accounts, request->owner)));
     return PH_OK;
 }

@@ -252,7 +252,7 @@ static enum outcome create(struct ph_jmap_call *call, const struct ph_jmap_recor
     const char *creation_id = record->id;
     struct ph_jmap_request *request = call->request;
     struct ph_mailboxes *mailboxes = request->jmap->mailboxes;
-    struct ph_bytes user = request->owner;
+    struct ph_id user = request->owner;
     const struct ph_jmap_folders *folders;
     struct wish wish = {.is_subscribed = true};
     if (ph_jmap_read_folders(call, &folders) != PH_OK) {

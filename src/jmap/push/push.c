@@ -16,12 +16,12 @@ struct push {
     const struct ph_http_request *request;
     unsigned generation;   /* of the login */
     struct ph_arena arena; /* as long as the stream */
-    struct ph_bytes user;
+    struct ph_id user;
     const char *mark; /* of his credentials */
     unsigned types;
     bool ends_after_state;
     unsigned ping; /* seconds; 0: none */
-    void (*leave)(const struct ph_jmap *jmap, struct ph_bytes user);
+    void (*leave)(const struct ph_jmap *jmap, struct ph_id user);
 
     struct ph_jmap_watch *watch;
     atomic_bool has_news;
@@ -198,7 +198,7 @@ static void take_last_id(struct push *push, const char *last_id)
 }
 
 int ph_jmap_push(struct ph_jmap_request *request, const struct ph_http_request *http,
-                 void (*leave)(const struct ph_jmap *jmap, struct ph_bytes user),
+                 void (*leave)(const struct ph_jmap *jmap, struct ph_id user),
                  struct ph_http_response *response, struct ph_error *err)
 {
     const struct ph_jmap *jmap = request->jmap;
@@ -208,7 +208,7 @@ int ph_jmap_push(struct ph_jmap_request *request, const struct ph_http_request *
     ph_arena_init(&push->arena, 0);
     ph_buf_init(&push->event, EVENT_MAX);
     ph_buf_init(&push->out, EVENT_MAX + FRAMING_MAX);
-    push->user = ph_arena_bytes(&push->arena, request->access.user);
+    push->user = ph_id_copy(&push->arena, request->access.user);
     push->generation = ph_auth_generation(jmap->auth, push->user);
     push->spoken_us = ph_mono_us(jmap->clock);
     ph_http_parameters(http, take_parameter, push);

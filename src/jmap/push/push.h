@@ -16,7 +16,7 @@ unsigned ph_jmap_push_types(struct ph_bytes list);
 
 /* Makes RESPONSE such a stream. LEAVE is called once it has ended; not where this fails. */
 int ph_jmap_push(struct ph_jmap_request *request, const struct ph_http_request *http,
-                 void (*leave)(const struct ph_jmap *jmap, struct ph_bytes user),
+                 void (*leave)(const struct ph_jmap *jmap, struct ph_id user),
                  struct ph_http_response *response, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "account/domain_settings.h"
-#include "account/identity.h"
 #include "base/array.h"
 #include "base/fair_queue.h"
 #include "base/jobs.h"
@@ -41,7 +40,7 @@ struct device {
     struct ph_map_node node;
     struct ph_job job;
     struct ph_jmap_pusher *pusher;
-    char *user;
+    char *user; /* the text of the id */
     char *id;
     char *text; /* as it is kept */
     json_t *subscription;
@@ -51,12 +50,11 @@ struct device {
     atomic_uint_fast64_t
         remote_us; /* monotonic: the first unhandled notification of another server; 0: none */
     atomic_bool is_busy;
-    atomic_bool is_gone;   /* something else is kept by now */
-    bool is_seen;          /* in the reading at hand */
-    bool is_wanted;        /* it is to get its code, once nobody is busy with it */
-    bool is_over;          /* it goes, and from the store too */
-    uint64_t account_mark; /* of the account states, when it was read */
-    uint64_t read_us;      /* Unix time of the same moment */
+    atomic_bool is_gone; /* something else is kept by now */
+    bool is_seen;        /* in the reading at hand */
+    bool is_wanted;      /* it is to get its code, once nobody is busy with it */
+    bool is_over;        /* it goes, and from the store too */
+    uint64_t read_us;    /* Unix time when it was read */
     bool was_suspended;
     unsigned failures;
     uint64_t next_us; /* not before */
@@ -65,7 +63,7 @@ struct device {
 struct wish {
     struct wish *next;
     char *new_id; /* or NULL */
-    char user[];
+    char user[];  /* the text of the id */
 };
 
 struct ph_jmap_pusher {
@@ -84,13 +82,18 @@ struct ph_jmap_pusher {
     struct ph_duty duty; /* to look at what others did */
 };
 
+static struct ph_id user_of(const struct device *device)
+{
+    return ph_id_stored(ph_bytes_str(device->user));
+}
+
 /* ---- Sending, on a sender's thread ---- */
 
 static void log_trouble(const struct device *device, const struct ph_error *err, bool is_over)
 {
     struct ph_log_line line;
     ph_log_begin(&line, device->pusher->jmap->log, PH_LOG_INFO, "push-failed");
-    ph_log_str(&line, "user", device->user);
+    ph_log_bytes(&line, "user", ph_user_name(device->pusher->jmap->accounts, user_of(device)));
     ph_log_str(&line, "subscription", device->id);
     ph_log_str(&line, "ends", is_over ? "yes" : "no");
     ph_log_error(&line, err);
@@ -138,7 +141,7 @@ static bool is_of_others(const struct device *device, const json_t *change)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 256);
-    const char *own = ph_jmap_account_id(ph_bytes_str(device->user), &arena);
+    const char *own = ph_jmap_account_id(device->pusher->jmap, user_of(device), &arena);
     bool is_others = json_object_get(json_object_get(change, "changed"), own) == NULL;
     ph_arena_fini(&arena);
     return is_others;
@@ -183,7 +186,7 @@ static bool send_text(struct device *device, const json_t *message)
 static void send_change(struct device *device, json_t *change)
 {
     struct ph_mailboxes *mailboxes = device->pusher->jmap->mailboxes;
-    struct ph_bytes user = ph_bytes_str(device->user);
+    struct ph_id user = user_of(device);
     struct ph_bytes id = ph_bytes_str(device->id);
     struct ph_error ignored = {0};
     uint64_t now = ph_jmap_watch_id(device->watch);
@@ -204,7 +207,7 @@ static void send_states(struct device *device)
     const char *mark = json_string_value(json_object_get(device->subscription, "by"));
     struct ph_error err = {0};
     json_t *change = NULL;
-    int result = ph_jmap_mark_check(jmap, ph_bytes_str(device->user), mark, &err);
+    int result = ph_jmap_mark_check(jmap, user_of(device), mark, &err);
     device->is_over = result == PH_EDENIED;
     atomic_store(&device->has_news, false);
     result = result == PH_OK ? ph_jmap_watch_look(device->watch, &change, &err) : result;
@@ -309,14 +312,13 @@ static int take_device(const struct ph_device_entry *entry, void *ctx)
     device->job.run = run_sender;
     device->pusher = pusher;
     device->user = ph_strdup(reading->user);
-    device->account_mark = ph_account_states_mark(ph_accounts_states(pusher->jmap->accounts));
     device->read_us = ph_real_us(pusher->jmap->clock);
     device->id = strndup((const char *)entry->id.ptr, entry->id.len);
     device->text = strndup((const char *)entry->text.ptr, entry->text.len);
     device->subscription = json_loadb(device->text, entry->text.len, 0, NULL);
     device->is_seen = true;
     device->is_wanted = reading->new_id != NULL && strcmp(reading->new_id, device->id) == 0;
-    ph_map_add(&pusher->devices, &device->node, ph_hash_bytes(ph_bytes_str(device->user)));
+    ph_map_add(&pusher->devices, &device->node, ph_hash_bytes(user_of(device).text));
     return 0;
 }
 
@@ -325,7 +327,7 @@ static void begin_watch(struct device *device)
 {
     struct ph_error err = {0};
     if (device->watch == NULL && json_is_true(json_object_get(device->subscription, "isVerified")) &&
-        ph_jmap_watch_new(device->pusher->jmap, ph_bytes_str(device->user),
+        ph_jmap_watch_new(device->pusher->jmap, user_of(device),
                           ph_jmap_subscription_types(device->subscription), hear, device, &device->watch,
                           &err) == PH_OK) {
         ph_jmap_watch_divert_remote(device->watch, hear_remote);
@@ -351,9 +353,10 @@ static void read_user(struct ph_jmap_pusher *pusher, const char *user, const cha
     for (struct device *device = first_device(pusher, user); device != NULL; device = next_device(device)) {
         device->is_seen = false;
     }
-    const bool is_read = note_read(
-        pusher, ph_devices_list(pusher->jmap->mailboxes, ph_bytes_str(user), take_device, &reading, &err),
-        &err);
+    const bool is_read = note_read(pusher,
+                                   ph_devices_list(pusher->jmap->mailboxes, ph_id_stored(ph_bytes_str(user)),
+                                                   take_device, &reading, &err),
+                                   &err);
     pusher->loaded_us = is_read ? pusher->loaded_us : 0;
     for (struct device *device = first_device(pusher, user); device != NULL; device = next_device(device)) {
         if (is_read && !device->is_seen) {
@@ -362,14 +365,14 @@ static void read_user(struct ph_jmap_pusher *pusher, const char *user, const cha
     }
 }
 
-struct names {
+struct users {
     PH_ARRAY(char *) list;
 };
 
-static int take_name(struct ph_bytes user, void *ctx)
+static int take_user(struct ph_id user, void *ctx)
 {
-    struct names *names = ctx;
-    ph_array_push(&names->list, strndup((const char *)user.ptr, user.len));
+    struct users *users = ctx;
+    ph_array_push(&users->list, strndup((const char *)user.text.ptr, user.text.len));
     return 0;
 }
 
@@ -378,17 +381,17 @@ static void read_subscriptions(struct ph_jmap_pusher *pusher)
 {
     struct ph_mailboxes *mailboxes = pusher->jmap->mailboxes;
     const uint64_t now_us = ph_mono_us(pusher->jmap->clock);
-    struct names names = {0};
+    struct users users = {0};
     struct ph_error err = {0};
     int result = PH_OK;
     const bool is_loaded = pusher->loaded_us != 0 &&
                            now_us - pusher->loaded_us < RELOAD_SECONDS * UINT64_C(1000000) &&
                            now_us - pusher->looked_us < LOOK_SECONDS * UINT64_C(2000000);
     pusher->looked_us = now_us;
-    if (!is_loaded || ph_devices_list_changed(mailboxes, take_name, &names, &err) != PH_OK) {
+    if (!is_loaded || ph_devices_list_changed(mailboxes, take_user, &users, &err) != PH_OK) {
         pusher->loaded_us = now_us;
         err = (struct ph_error){0};
-        result = ph_devices_list_users(mailboxes, take_name, &names, &err);
+        result = ph_devices_list_users(mailboxes, take_user, &users, &err);
         if (result != PH_OK) {
             pusher->loaded_us = 0;
             ph_log_event(pusher->jmap->log, PH_LOG_WARNING, "push-failed", "cannot list push subscribers: %s",
@@ -396,11 +399,11 @@ static void read_subscriptions(struct ph_jmap_pusher *pusher)
         }
     }
     (void)note_read(pusher, result, &err);
-    for (size_t i = 0; i < names.list.count; i++) {
-        read_user(pusher, names.list.items[i], NULL);
-        free(names.list.items[i]);
+    for (size_t i = 0; i < users.list.count; i++) {
+        read_user(pusher, users.list.items[i], NULL);
+        free(users.list.items[i]);
     }
-    ph_array_fini(&names.list);
+    ph_array_fini(&users.list);
 }
 
 struct keeping {
@@ -422,9 +425,9 @@ static int remove_kept(const struct device *device)
     struct ph_mailboxes *mailboxes = device->pusher->jmap->mailboxes;
     struct keeping keeping = {device, false};
     struct ph_error err = {0};
-    int result = ph_devices_list(mailboxes, ph_bytes_str(device->user), compare, &keeping, &err);
+    int result = ph_devices_list(mailboxes, user_of(device), compare, &keeping, &err);
     return result == PH_OK && keeping.is_kept
-               ? ph_device_remove(mailboxes, ph_bytes_str(device->user), ph_bytes_str(device->id), &err)
+               ? ph_device_remove(mailboxes, user_of(device), ph_bytes_str(device->id), &err)
                : result;
 }
 
@@ -480,33 +483,29 @@ static void send_if_due(struct device *device)
     if (has_something && device->next_us <= ph_mono_us(pusher->jmap->clock) &&
         !has_busy_one(pusher, device->user)) {
         atomic_store(&device->is_busy, true);
-        const struct ph_owners owners = ph_owners_of_user(ph_bytes_str(device->user));
+        const struct ph_owners owners = ph_owners_of_user(user_of(device).text);
         if (ph_jobs_submit_for(pusher->senders, &device->job, &owners) != PH_OK) {
             atomic_store(&device->is_busy, false);
         }
     }
 }
 
-/* Reads a subscription again after a rename or a suspension, which may have moved or removed it. That of a removed user is dropped. */
+/* Reads a subscription again after a suspension, which may have removed it. That of a removed user is dropped. */
 static void follow_account(struct device *device)
 {
     struct ph_accounts *accounts = device->pusher->jmap->accounts;
     struct ph_account_states *states = ph_accounts_states(accounts);
-    struct ph_bytes user = ph_bytes_str(device->user);
+    struct ph_id user = user_of(device);
     const bool is_suspended = ph_user_is_blocked(accounts, user);
     const bool is_resumed = device->was_suspended && !is_suspended;
     device->was_suspended |= is_suspended;
-    if ((!is_resumed && !ph_identity_has_changed(states, user, device->account_mark)) ||
-        ph_account_check_not_moving(states, user, NULL) != PH_OK) {
+    if (!is_resumed && ph_id_survives(states, user, device->read_us)) {
         return;
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    if (ph_identity_follow(states, user, device->read_us, &arena, &user)) {
+    if (ph_id_is_current(states, user)) {
         ph_jmap_pusher_tell(device->pusher, user, NULL);
     }
     atomic_store(&device->is_gone, true);
-    ph_arena_fini(&arena);
 }
 
 static void look_after_all(struct ph_jmap_pusher *pusher)
@@ -568,10 +567,10 @@ static int run(void *ctx, struct ph_error *err)
     return pusher->outcome;
 }
 
-void ph_jmap_pusher_tell(struct ph_jmap_pusher *pusher, struct ph_bytes user, const char *new_id)
+void ph_jmap_pusher_tell(struct ph_jmap_pusher *pusher, struct ph_id user, const char *new_id)
 {
-    struct wish *wish = ph_zalloc(sizeof *wish + user.len + 1);
-    memcpy(wish->user, user.ptr, user.len);
+    struct wish *wish = ph_zalloc(sizeof *wish + user.text.len + 1);
+    memcpy(wish->user, user.text.ptr, user.text.len);
     wish->new_id = new_id == NULL ? NULL : ph_strdup(new_id);
     pthread_mutex_lock(&pusher->lock);
     struct wish **last = &pusher->wishes;

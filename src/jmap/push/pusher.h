@@ -22,6 +22,6 @@ int ph_jmap_pusher_new(const struct ph_jmap *jmap, const struct ph_web_push_rule
 void ph_jmap_pusher_free(struct ph_jmap_pusher **pusher);
 
 /* USER's subscriptions have changed. NEW_ID: one that is to be sent its verification code, or NULL. Never blocks. */
-void ph_jmap_pusher_tell(struct ph_jmap_pusher *pusher, struct ph_bytes user, const char *new_id);
+void ph_jmap_pusher_tell(struct ph_jmap_pusher *pusher, struct ph_id user, const char *new_id);
 
 #endif

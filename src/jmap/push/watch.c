@@ -36,7 +36,7 @@ struct known {
 struct ph_jmap_watch {
     const struct ph_jmap *jmap;
     struct ph_arena arena; /* as long as the watch */
-    struct ph_bytes user;
+    struct ph_id user;
     unsigned types;
     bool sees_all_changes;
     struct ph_feed *feed;
@@ -76,7 +76,7 @@ struct looking {
     size_t count;
 };
 
-static void add_account(void *ctx, struct ph_bytes owner, bool is_read_only)
+static void add_account(void *ctx, struct ph_id owner, bool is_read_only)
 {
     struct looking *looking = ctx;
     struct ph_jmap_watch *watch = looking->watch;
@@ -88,8 +88,8 @@ static void add_account(void *ctx, struct ph_bytes owner, bool is_read_only)
     struct ph_arena *arena = &account->call.arena;
     ph_arena_init(arena, 0);
     account->request = (struct ph_jmap_request){
-        .jmap = watch->jmap, .access.user = watch->user, .owner = ph_arena_bytes(arena, owner)};
-    account->request.account = ph_jmap_account_id(owner, arena);
+        .jmap = watch->jmap, .access.user = watch->user, .owner = ph_id_copy(arena, owner)};
+    account->request.account = ph_jmap_account_id(watch->jmap, owner, arena);
     account->call.request = &account->request;
     account->call.err = looking->err;
 }
@@ -240,7 +240,7 @@ bool ph_jmap_watch_is_due(const struct ph_jmap_watch *watch, unsigned seconds)
         return false;
     }
     return (watch->has_shared_accounts && age_us > SHARED_SECONDS * UINT64_C(1000000)) ||
-           !ph_notifier_covers(watch->jmap->mailboxes, watch->epoch, age_us, ph_hash_bytes(watch->user));
+           !ph_notifier_covers(watch->jmap->mailboxes, watch->epoch, age_us, ph_hash_bytes(watch->user.text));
 }
 
 void ph_jmap_watch_divert_remote(struct ph_jmap_watch *watch, void (*remote)(void *ctx))
@@ -314,16 +314,15 @@ int ph_jmap_watch_look(struct ph_jmap_watch *watch, json_t **out_change, struct 
 
 /* ---- Life ---- */
 
-int ph_jmap_watch_new(const struct ph_jmap *jmap, struct ph_bytes user, unsigned types,
-                      void (*wake)(void *ctx), void *ctx, struct ph_jmap_watch **out_watch,
-                      struct ph_error *err)
+int ph_jmap_watch_new(const struct ph_jmap *jmap, struct ph_id user, unsigned types, void (*wake)(void *ctx),
+                      void *ctx, struct ph_jmap_watch **out_watch, struct ph_error *err)
 {
     struct ph_jmap_watch *watch = ph_zalloc(sizeof *watch);
     json_t *known = NULL;
     watch->jmap = jmap;
     watch->types = types;
     ph_arena_init(&watch->arena, 0);
-    watch->user = ph_arena_bytes(&watch->arena, user);
+    watch->user = ph_id_copy(&watch->arena, user);
     watch->sees_all_changes = ph_mailboxes_caps(jmap->mailboxes)->sees_all_changes;
     const struct ph_access access = {.user = watch->user};
     int result = ph_feed_open(jmap->mailboxes, &access, watch->user, wake, ctx, &watch->feed, err);

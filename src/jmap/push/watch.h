@@ -32,9 +32,8 @@ unsigned ph_jmap_find_watched(struct ph_bytes name);
 struct ph_jmap_watch;
 
 /* What is there now is known to the client. TYPES by |. */
-int ph_jmap_watch_new(const struct ph_jmap *jmap, struct ph_bytes user, unsigned types,
-                      void (*wake)(void *ctx), void *ctx, struct ph_jmap_watch **out_watch,
-                      struct ph_error *err) PH_MUST_USE;
+int ph_jmap_watch_new(const struct ph_jmap *jmap, struct ph_id user, unsigned types, void (*wake)(void *ctx),
+                      void *ctx, struct ph_jmap_watch **out_watch, struct ph_error *err) PH_MUST_USE;
 void ph_jmap_watch_free(struct ph_jmap_watch **watch);
 
 /* *OUT_CHANGE: a StateChange of those states that are others than the client knows, and he knows them now; NULL: none is. A new

@@ -90,18 +90,18 @@ static struct ph_bytes viewer(struct ph_jmap_call *call)
 {
     const struct ph_jmap_request *request = call->request;
     return ph_jmap_is_own_account(request)
-               ? request->owner
-               : ph_bytes_str(ph_arena_printf(&call->arena, "%.*s %s", (int)request->access.user.len,
-                                              (const char *)request->access.user.ptr, request->account));
+               ? request->owner.text
+               : ph_bytes_str(ph_arena_printf(&call->arena, "%.*s %s", (int)request->access.user.text.len,
+                                              (const char *)request->access.user.text.ptr, request->account));
 }
 
 void ph_jmap_remember(struct ph_jmap_call *call, struct ph_jmap_mail *mail)
 {
     struct ph_jmap_snapshots *snapshots = call->request->jmap->snapshots;
-    struct ph_bytes user = viewer(call);
+    struct ph_bytes key = viewer(call);
     const char *state = ph_jmap_contents_state(mail);
-    if (!ph_jmap_snapshots_have(snapshots, user, state)) {
-        ph_jmap_snapshots_put(snapshots, user, state, mail->seen, mail->seen_count);
+    if (!ph_jmap_snapshots_have(snapshots, key, state)) {
+        ph_jmap_snapshots_put(snapshots, key, state, mail->seen, mail->seen_count);
     }
 }
 

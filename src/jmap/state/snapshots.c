@@ -43,9 +43,9 @@ void ph_jmap_snapshots_free(struct ph_jmap_snapshots **snapshots_ptr)
     free(snapshots);
 }
 
-static uint64_t key_of(struct ph_bytes user, const char *state)
+static uint64_t key_of(struct ph_bytes viewer, const char *state)
 {
-    return XXH3_64bits_withSeed(state, strlen(state), XXH3_64bits(user.ptr, user.len));
+    return XXH3_64bits_withSeed(state, strlen(state), XXH3_64bits(viewer.ptr, viewer.len));
 }
 
 static size_t size_of(size_t count)
@@ -86,22 +86,22 @@ static void make_room(struct ph_jmap_snapshots *snapshots)
     snapshots->bytes = bytes;
 }
 
-bool ph_jmap_snapshots_have(struct ph_jmap_snapshots *snapshots, struct ph_bytes user, const char *state)
+bool ph_jmap_snapshots_have(struct ph_jmap_snapshots *snapshots, struct ph_bytes viewer, const char *state)
 {
     pthread_mutex_lock(&snapshots->lock);
-    bool is_there = find(snapshots, key_of(user, state)) != NULL;
+    bool is_there = find(snapshots, key_of(viewer, state)) != NULL;
     pthread_mutex_unlock(&snapshots->lock);
     return is_there;
 }
 
-void ph_jmap_snapshots_put(struct ph_jmap_snapshots *snapshots, struct ph_bytes user, const char *state,
+void ph_jmap_snapshots_put(struct ph_jmap_snapshots *snapshots, struct ph_bytes viewer, const char *state,
                            const struct ph_jmap_seen *list, size_t count)
 {
     if (size_of(count) > PH_JMAP_SNAPSHOT_BYTES / 4) {
         return;
     }
     struct snapshot *made = ph_alloc(size_of(count));
-    made->key = key_of(user, state);
+    made->key = key_of(viewer, state);
     made->count = count;
     if (count > 0) {
         memcpy(made->list, list, count * sizeof *list);
@@ -120,11 +120,11 @@ void ph_jmap_snapshots_put(struct ph_jmap_snapshots *snapshots, struct ph_bytes 
     pthread_mutex_unlock(&snapshots->lock);
 }
 
-bool ph_jmap_snapshots_get(struct ph_jmap_snapshots *snapshots, struct ph_bytes user, const char *state,
+bool ph_jmap_snapshots_get(struct ph_jmap_snapshots *snapshots, struct ph_bytes viewer, const char *state,
                            struct ph_arena *arena, struct ph_jmap_seen **out_list, size_t *out_count)
 {
     pthread_mutex_lock(&snapshots->lock);
-    const struct snapshot *found = find(snapshots, key_of(user, state));
+    const struct snapshot *found = find(snapshots, key_of(viewer, state));
     if (found != NULL) {
         *out_count = found->count;
         *out_list = ph_arena_alloc(arena, (found->count + 1) * sizeof **out_list);

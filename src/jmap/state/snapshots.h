@@ -24,12 +24,12 @@ struct ph_jmap_snapshots *ph_jmap_snapshots_new(void);
 void ph_jmap_snapshots_free(struct ph_jmap_snapshots **snapshots);
 
 /* Whether STATE of USER is there; it is used, then. */
-bool ph_jmap_snapshots_have(struct ph_jmap_snapshots *snapshots, struct ph_bytes user, const char *state);
+bool ph_jmap_snapshots_have(struct ph_jmap_snapshots *snapshots, struct ph_bytes viewer, const char *state);
 /* LIST, by id, is copied; one that is too long for all of them is not kept. */
-void ph_jmap_snapshots_put(struct ph_jmap_snapshots *snapshots, struct ph_bytes user, const char *state,
+void ph_jmap_snapshots_put(struct ph_jmap_snapshots *snapshots, struct ph_bytes viewer, const char *state,
                            const struct ph_jmap_seen *list, size_t count);
 /* Into ARENA; false: it is not there. */
-bool ph_jmap_snapshots_get(struct ph_jmap_snapshots *snapshots, struct ph_bytes user, const char *state,
+bool ph_jmap_snapshots_get(struct ph_jmap_snapshots *snapshots, struct ph_bytes viewer, const char *state,
                            struct ph_arena *arena, struct ph_jmap_seen **out_list, size_t *out_count);
 
 #endif

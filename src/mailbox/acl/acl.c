@@ -6,17 +6,20 @@
 #include "account/account_state.h"
 #include "account/deputies.h"
 #include "account/domain_settings.h"
+#include "account/ids.h"
 #include "account/mapping/groups.h"
 #include "account/old_names.h"
 #include "account/records.h"
 #include "account/user_name.h"
 #include "account/withdrawn.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "mailbox/notify/notifier.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/spelling.h"
@@ -41,7 +44,7 @@ static struct ph_bytes whom(struct ph_bytes identifier)
     return is_negative(identifier) ? ph_bytes_from(identifier, 1) : identifier;
 }
 
-int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner, struct ph_arena *arena,
+int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner_address, struct ph_arena *arena,
                       struct ph_bytes *out_identifier, struct ph_error *err)
 {
     struct ph_bytes who = whom(identifier);
@@ -54,7 +57,8 @@ int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner, struct 
     }
     const bool is_group = ph_bytes_ieq(ph_bytes_first(who, sizeof PH_ACL_GROUP - 1), PH_BYTES(PH_ACL_GROUP));
     who = ph_bytes_from(who, is_group ? sizeof PH_ACL_GROUP - 1 : 0);
-    if (who.len > 0 && ph_bytes_find(who, '@') == who.len && ph_address_split(owner, &local, &domain)) {
+    if (who.len > 0 && ph_bytes_find(who, '@') == who.len &&
+        ph_address_split(owner_address, &local, &domain)) {
         who = ph_bytes_str(ph_arena_printf(arena, "%.*s@%.*s", (int)who.len, (const char *)who.ptr,
                                            (int)domain.len, (const char *)domain.ptr));
     }
@@ -65,6 +69,53 @@ int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner, struct 
                                                        (int)canonical.len, (const char *)canonical.ptr));
     }
     return result;
+}
+
+/* Returns the address or the id in IDENTIFIER, which is not "anyone". */
+static struct ph_bytes holder_in(struct ph_bytes identifier)
+{
+    struct ph_bytes holder = whom(identifier);
+    (void)ph_acl_is_group(identifier, &holder);
+    return holder;
+}
+
+static struct ph_bytes with_holder(struct ph_bytes identifier, struct ph_bytes holder, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "%.*s%s", (int)(identifier.len - holder_in(identifier).len),
+                                        (const char *)identifier.ptr, ph_arena_strdup(arena, holder)));
+}
+
+struct ph_acl_entry ph_acl_entry_of(const struct ph_mailboxes *mailboxes, struct ph_bytes stored,
+                                    struct ph_arena *arena)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    struct ph_acl_entry entry = {.identifier = stored, .stored = stored};
+    if (!ph_bytes_eq(whom(stored), anyone)) {
+        entry.id = ph_id_stored(holder_in(stored));
+        entry.identifier = ph_id_is_current(states, entry.id)
+                               ? with_holder(stored, ph_id_address(states, entry.id), arena)
+                               : PH_BYTES("");
+    }
+    return entry;
+}
+
+/* Finds the stored form of the IDENTIFIER that a caller wrote about a mailbox of OWNER. */
+static int resolve(struct ph_mailboxes *mailboxes, struct ph_bytes identifier, struct ph_id owner,
+                   struct ph_arena *arena, struct ph_bytes *out_stored, struct ph_error *err)
+{
+    PH_TRY(ph_acl_identifier(identifier, ph_owner_address(mailboxes, owner), arena, &identifier, err));
+    if (mailboxes->accounts == NULL || ph_bytes_eq(whom(identifier), anyone)) {
+        *out_stored = identifier;
+        return PH_OK;
+    }
+    struct ph_bytes address;
+    const bool is_group = ph_acl_is_group(identifier, &address);
+    address = holder_in(identifier);
+    PH_TRY(ph_address_respell(mailboxes->accounts, &address, arena, err));
+    PH_TRY(is_group ? PH_OK : ph_user_follow_rename(mailboxes->accounts, &address, arena, err));
+    *out_stored =
+        with_holder(identifier, ph_id_of(ph_mailboxes_account_states(mailboxes), address).text, arena);
+    return PH_OK;
 }
 
 /* ---- Reading ---- */
@@ -90,7 +141,7 @@ static int add_row(const struct ph_acl_row *row, void *ctx)
     return 0;
 }
 
-static int find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+static int find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                 struct ph_bytes name, unsigned rights, struct ph_arena *arena, struct ph_mailbox_row *out_row,
                 struct ph_error *err)
 {
@@ -102,7 +153,13 @@ static int find(struct ph_mailboxes *mailboxes, const struct ph_access *access, 
                : result;
 }
 
-int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+static int by_identifier(const void *a, const void *b)
+{
+    return ph_bytes_compare(((const struct ph_acl_entry *)a)->identifier,
+                            ((const struct ph_acl_entry *)b)->identifier);
+}
+
+int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                struct ph_bytes name, struct ph_arena *arena, struct ph_acl_entry **out_entries,
                size_t *out_count, struct ph_error *err)
 {
@@ -115,13 +172,17 @@ int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     if (result == PH_OK) {
         struct ph_acl_entry *entries = ph_arena_alloc(arena, (reading.count + 1) * sizeof *entries);
         size_t count = 0;
-        entries[count++] = (struct ph_acl_entry){ph_arena_bytes(arena, user), PH_RIGHTS_ALL};
+        user = ph_id_copy(arena, user);
+        entries[count++] =
+            (struct ph_acl_entry){ph_owner_address(mailboxes, user), PH_RIGHTS_ALL, user.text, user};
         for (size_t i = 0; i < reading.count; i++) {
-            unsigned rights = ph_rights_of_row(reading.rows[i].rights);
-            if (rights != 0 && !ph_bytes_eq(reading.rows[i].identifier, user)) {
-                entries[count++] = (struct ph_acl_entry){reading.rows[i].identifier, rights};
+            struct ph_acl_entry entry = ph_acl_entry_of(mailboxes, reading.rows[i].identifier, arena);
+            entry.rights = ph_rights_of_row(reading.rows[i].rights);
+            if (entry.rights != 0 && entry.identifier.len > 0 && !ph_bytes_eq(entry.stored, user.text)) {
+                entries[count++] = entry;
             }
         }
+        qsort(entries + 1, count - 1, sizeof *entries, by_identifier);
         *out_entries = entries;
         *out_count = count;
     }
@@ -143,12 +204,11 @@ static void tell(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox)
 static void announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                      struct ph_bytes identifier)
 {
-    const struct ph_bytes user =
-        ph_bytes_from(identifier, ph_bytes_starts(identifier, PH_BYTES("-")) ? 1 : 0);
-    const struct ph_uuid id = ph_feed_user_id(user);
+    const struct ph_uuid id = ph_feed_user_id(ph_id_stored(whom(identifier)));
     struct ph_bytes group;
-    const unsigned kind =
-        ph_bytes_eq(user, anyone) || ph_acl_is_group(user, &group) ? PH_HINT_EVERYTHING : PH_HINT_USER;
+    const unsigned kind = ph_bytes_eq(whom(identifier), anyone) || ph_acl_is_group(identifier, &group)
+                              ? PH_HINT_EVERYTHING
+                              : PH_HINT_USER;
     ph_notifier_publish(mailboxes, mailbox, PH_HINT_RIGHTS | PH_HINT_FLAGS | PH_HINT_RECHECK);
     ph_notifier_publish(mailboxes, &id, kind | PH_HINT_RIGHTS | PH_HINT_RECHECK);
 }
@@ -170,7 +230,7 @@ static struct ph_bytes write_rights(unsigned rights, struct ph_arena *arena)
 struct setting {
     struct ph_mailboxes *mailboxes;
     struct ph_mailbox_row row;
-    struct ph_bytes identifier;
+    struct ph_bytes identifier; /* as it is stored */
     enum ph_acl_how how;
     unsigned rights;
     bool may_be_coming; /* what is withdrawn: another datacenter may have given it */
@@ -185,7 +245,9 @@ static int set_once(const struct setting *setting, struct ph_error *err)
     struct ph_bytes was = {NULL, 0};
     int result = ph_store_acl_list(db, &setting->row.id, add_row, &reading, err);
     bool has_entry = false;
+    size_t count = 0; /* without those whose id has ended, which nobody can remove */
     for (size_t i = 0; result == PH_OK && i < reading.count; i++) {
+        count += ph_acl_entry_of(setting->mailboxes, reading.rows[i].identifier, &arena).identifier.len > 0;
         if (ph_bytes_eq(reading.rows[i].identifier, setting->identifier)) {
             has_entry = true;
             was = reading.rows[i].rights;
@@ -195,7 +257,7 @@ static int set_once(const struct setting *setting, struct ph_error *err)
     unsigned rights = setting->how == PH_ACL_ADD      ? had | setting->rights
                       : setting->how == PH_ACL_REMOVE ? had & ~setting->rights
                                                       : setting->rights;
-    if (result == PH_OK && !has_entry && rights != 0 && reading.count >= PH_ACL_ENTRIES_MAX) {
+    if (result == PH_OK && !has_entry && rights != 0 && count >= PH_ACL_ENTRIES_MAX) {
         result = ph_fail(err, PH_ELIMIT, "a mailbox can have at most %d ACL entries", PH_ACL_ENTRIES_MAX);
     }
     if (result == PH_OK && (has_entry || rights != 0 || setting->may_be_coming)) {
@@ -225,7 +287,7 @@ static int set_entry(const struct setting *setting, struct ph_error *err)
     const bool is_group = ph_acl_is_group(setting->identifier, &group);
     const bool gives_to_group = is_group && setting->how != PH_ACL_REMOVE && setting->rights != 0;
     unsigned tries = 0;
-    int result = gives_to_group ? ph_granted_group_add(setting->mailboxes, group, err) : PH_OK;
+    int result = gives_to_group ? ph_granted_group_add(setting->mailboxes, ph_id_stored(group), err) : PH_OK;
     while (result == PH_OK && (result = set_once(setting, err)) == PH_ECONFLICT && ++tries < TRIES_MAX) {
         result = PH_OK;
     }
@@ -235,115 +297,136 @@ static int set_entry(const struct setting *setting, struct ph_error *err)
     tell(setting->mailboxes, &setting->row.id);
     announce(setting->mailboxes, &setting->row.id, setting->identifier);
     if (gives_to_group) {
-        return ph_granted_group_add(setting->mailboxes, group, err);
+        return ph_granted_group_add(setting->mailboxes, ph_id_stored(group), err);
     }
     return is_group ? ph_granted_groups_prune(setting->mailboxes, err) : PH_OK;
 }
 
-static int check_group(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_error *err)
+static int check_group(struct ph_mailboxes *mailboxes, struct ph_id group, struct ph_error *err)
 {
-    const int result = ph_mailboxes_account_states(mailboxes) == NULL
-                           ? PH_ENOTFOUND
-                           : ph_group_check(mailboxes->accounts, group, err);
+    const struct ph_bytes address = ph_owner_address(mailboxes, group);
+    const int result =
+        ph_id_is_current(ph_mailboxes_account_states(mailboxes), group) && mailboxes->accounts != NULL
+            ? ph_group_check(mailboxes->accounts, address, err)
+            : PH_ENOTFOUND;
     return result == PH_ENOTFOUND ? ph_fail(err, PH_EINVALID, "group %.*s does not exist or has no members",
-                                            (int)group.len, (const char *)group.ptr)
+                                            (int)address.len, (const char *)address.ptr)
                                   : result;
 }
 
-/* Who is given something is somebody: a name with a slip in it would be given what its next owner gets. */
+/* Who is given something is somebody: a name with a slip in it would be given what its first owner gets. */
 static int check_identifier(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes identifier, struct ph_bytes owner, bool gives,
-                            struct ph_error *err)
+                            struct ph_bytes stored, struct ph_id owner, bool gives, struct ph_error *err)
 {
-    struct ph_bytes who = whom(identifier);
-    if (ph_bytes_eq(who, owner)) {
+    if (ph_bytes_eq(whom(stored), owner.text)) {
         return ph_fail(err, PH_EINVALID, "the owner always has all rights");
     }
     if (!gives) {
         return PH_OK;
     }
-    if (ph_bytes_eq(who, anyone)) {
-        bool may = is_negative(identifier) || mailboxes->shares_with_anyone || access->is_administrator;
+    if (ph_bytes_eq(whom(stored), anyone)) {
+        bool may = is_negative(stored) || mailboxes->shares_with_anyone || access->is_administrator;
         return may ? PH_OK
                    : ph_fail(err, PH_EDENIED,
                              "sharing with \"anyone\" is disabled: see imap.share_with_anyone");
     }
-    int result =
-        mailboxes->accounts == NULL ? PH_OK : ph_domains_check_together(mailboxes->accounts, owner, who, err);
-    if (result == PH_OK && ph_acl_is_group(identifier, &who)) {
+    const struct ph_id who = ph_id_stored(holder_in(stored));
+    const struct ph_bytes address = ph_owner_address(mailboxes, who);
+    struct ph_bytes group;
+    PH_TRY(mailboxes->accounts == NULL
+               ? PH_OK
+               : ph_domains_check_together(mailboxes->accounts, ph_owner_address(mailboxes, owner), address,
+                                           err));
+    if (ph_acl_is_group(stored, &group)) {
         return check_group(mailboxes, who, err);
     }
-    result = result == PH_OK ? ph_store_user_check(mailboxes->db, who, err) : result;
-    return result == PH_ENOTFOUND
-               ? ph_fail(err, PH_EINVALID, "user %.*s does not exist", (int)who.len, (const char *)who.ptr)
+    const int result = ph_id_is_current(ph_mailboxes_account_states(mailboxes), who)
+                           ? ph_store_user_check(mailboxes->db, who, err)
+                           : PH_ENOTFOUND;
+    return result == PH_ENOTFOUND ? ph_fail(err, PH_EINVALID, "user %.*s does not exist", (int)address.len,
+                                            (const char *)address.ptr)
+                                  : result;
+}
+
+/* Finds the mailbox of SETTING, and checks that ACCESS may change its list. */
+static int begin_setting(struct setting *setting, const struct ph_access *access, struct ph_id user,
+                         struct ph_bytes name, struct ph_arena *arena, struct ph_error *err)
+{
+    PH_TRY(find(setting->mailboxes, access, user, name, PH_RIGHT_ADMINISTER, arena, &setting->row, err));
+    return setting->mailboxes->caps.acl_is_read_only
+               ? ph_fail(err, PH_EINVALID, "in a keyspace shared with James, change rights through James")
+               : PH_OK;
+}
+
+static int apply_setting(struct setting *setting, const struct ph_access *access, struct ph_id user,
+                         struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = setting->mailboxes;
+    const enum ph_acl_how how = setting->how;
+    const bool gives = how != PH_ACL_REMOVE && setting->rights != 0;
+    const bool shares = gives && !is_negative(setting->identifier);
+    PH_TRY(check_identifier(mailboxes, access, setting->identifier, user, gives, err));
+    PH_TRY(shares ? ph_catalog_check_replicated(mailboxes, &setting->row, err) : PH_OK);
+    if (!gives && how != PH_ACL_ADD && mailboxes->caps.writes_arrive_late) {
+        /* Only what could have been given: a withdrawal leaves tombstones, some of them where every user reads. */
+        struct ph_error refusal = {0};
+        int refused = check_identifier(mailboxes, access, setting->identifier, user, true, &refusal);
+        setting->may_be_coming = refused != PH_EINVALID && refused != PH_EDENIED;
+    }
+    if (ph_rights_are_owners(access, user)) {
+        struct ph_mailbox made; /* an INBOX that is found as if it existed */
+        PH_TRY(ph_mailbox_open_made(mailboxes, access, user, setting->row.name, arena, &made, err));
+        setting->row.id = made.id;
+    }
+    PH_TRY(set_entry(setting, err));
+    if (shares) {
+        PH_TRY(ph_subscription_grant(mailboxes, access,
+                                     &(struct ph_mailbox){.id = setting->row.id, .user = user}, true, err));
+    }
+    if ((how == PH_ACL_REMOVE || (how != PH_ACL_ADD && (setting->rights & PH_RIGHT_READ) == 0)) &&
+        ph_acl_is_shared_account(mailboxes, user)) {
+        struct ph_granted share = {PH_RECORD_SHARES, ph_owner_address(mailboxes, user),
+                                   ph_acl_entry_of(mailboxes, setting->identifier, arena).identifier};
+        (void)ph_acl_is_group(share.key, &share.key);
+        return ph_withdrawn_note(mailboxes->accounts, &share, err);
+    }
+    return PH_OK;
+}
+
+static int end_setting(int result, struct ph_error *err)
+{
+    return result == PH_ECONFLICT
+               ? ph_fail(err, PH_EBUSY,
+                         "the mailbox was deleted, or its ACL keeps being changed concurrently")
                : result;
 }
 
-int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                struct ph_bytes name, struct ph_bytes identifier, enum ph_acl_how how, unsigned rights,
                struct ph_error *err)
 {
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct setting setting = {.mailboxes = mailboxes, .how = how, .rights = rights};
-    ph_arena_init(&arena, 0);
-    int result = find(mailboxes, access, user, name, PH_RIGHT_ADMINISTER, &arena, &setting.row, err);
-    if (result == PH_OK && mailboxes->caps.acl_is_read_only) {
-        result = ph_fail(err, PH_EINVALID, "in a keyspace shared with James, change rights through James");
-    }
-    if (result == PH_OK) {
-        result = ph_acl_identifier(identifier, user, &arena, &setting.identifier, err);
-    }
-    if (result == PH_OK && mailboxes->accounts != NULL) {
-        result = ph_address_respell(mailboxes->accounts, &setting.identifier, &arena, err);
-    }
-    if (result == PH_OK &&
-        mailboxes->accounts != NULL) { /* the entries of a renamed user have the new name */
-        result = ph_user_follow_rename(mailboxes->accounts, &setting.identifier, &arena, err);
-        result = result == PH_OK
-                     ? ph_acl_identifier(setting.identifier, user, &arena, &setting.identifier, err)
-                     : result;
-    }
-    if (result == PH_OK) {
-        bool gives = how != PH_ACL_REMOVE && rights != 0;
-        result = check_identifier(mailboxes, access, setting.identifier, user, gives, err);
-        if (result == PH_OK && gives && !is_negative(setting.identifier)) {
-            result = ph_catalog_check_replicated(mailboxes, &setting.row, err);
-        }
-        if (result == PH_OK && !gives && how != PH_ACL_ADD && mailboxes->caps.writes_arrive_late) {
-            /* Only what could have been given: a withdrawal leaves tombstones, some of them where every user reads. */
-            struct ph_error refusal = {0};
-            int refused = check_identifier(mailboxes, access, setting.identifier, user, true, &refusal);
-            setting.may_be_coming = refused != PH_EINVALID && refused != PH_EDENIED;
-        }
-    }
-    if (result == PH_OK && ph_rights_are_owners(access, user)) {
-        struct ph_mailbox made; /* an INBOX that is found as if it existed */
-        result = ph_mailbox_open_made(mailboxes, access, user, setting.row.name, &arena, &made, err);
-        setting.row.id = result == PH_OK ? made.id : setting.row.id;
-    }
-    result = result == PH_OK ? set_entry(&setting, err) : result;
-    if (result == PH_OK && how != PH_ACL_REMOVE && rights != 0 && !is_negative(setting.identifier)) {
-        result = ph_subscription_grant(mailboxes, access,
-                                       &(struct ph_mailbox){.id = setting.row.id, .user = user}, true, err);
-    }
-    if (result == PH_OK && (how == PH_ACL_REMOVE || (how != PH_ACL_ADD && (rights & PH_RIGHT_READ) == 0)) &&
-        ph_acl_is_shared_account(mailboxes, user)) {
-        struct ph_granted share = {PH_RECORD_SHARES, user, setting.identifier};
-        (void)ph_acl_is_group(setting.identifier, &share.key);
-        result = ph_withdrawn_note(mailboxes->accounts, &share, err);
-    }
-    if (result == PH_ECONFLICT) {
-        result =
-            ph_fail(err, PH_EBUSY, "the mailbox was deleted, or its ACL keeps being changed concurrently");
-    }
-    ph_arena_fini(&arena);
-    return result;
+    PH_TRY(begin_setting(&setting, access, user, name, &arena, err));
+    PH_TRY(resolve(mailboxes, identifier, user, &arena, &setting.identifier, err));
+    return end_setting(apply_setting(&setting, access, user, &arena, err), err);
 }
 
-bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
+int ph_acl_set_stored(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                      struct ph_bytes name, struct ph_bytes stored, enum ph_acl_how how, unsigned rights,
+                      struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct setting setting = {.mailboxes = mailboxes, .identifier = stored, .how = how, .rights = rights};
+    PH_TRY(begin_setting(&setting, access, user, name, &arena, err));
+    return end_setting(apply_setting(&setting, access, user, &arena, err), err);
+}
+
+bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     return ph_mailboxes_account_states(mailboxes) != NULL &&
-           ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_SHARED, user, NULL, NULL);
+           ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_SHARED, user.text, NULL,
+                                NULL);
 }
 
 int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
@@ -385,7 +468,7 @@ int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_ma
     for (const struct ph_deputation *item = ph_deputies_of(mailboxes->accounts, row->user, &arena);
          item != NULL && result == PH_OK; item = item->next) {
         setting.identifier =
-            ph_bytes_str(ph_arena_printf(&arena, "-%s", ph_arena_strdup(&arena, item->user)));
+            ph_bytes_str(ph_arena_printf(&arena, "-%s", ph_arena_strdup(&arena, item->user.text)));
         result = set_entry(&setting, err);
     }
     ph_arena_fini(&arena);
@@ -434,16 +517,15 @@ static int forget(struct ph_mailboxes *mailboxes, struct ph_bytes identifier, st
     return result;
 }
 
-int ph_acl_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+int ph_acl_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
-    char *negative = ph_alloc(user.len + 1);
-    negative[0] = '-';
-    memcpy(negative + 1, user.ptr, user.len);
-    int result = forget(mailboxes, user, err);
+    PH_LOCAL_BUF(negative, SIZE_MAX);
+    ph_buf_byte(&negative, '-');
+    ph_buf_bytes(&negative, user.text);
+    int result = forget(mailboxes, user.text, err);
     if (result == PH_OK) {
-        result = forget(mailboxes, ph_bytes_of(negative, user.len + 1), err);
+        result = forget(mailboxes, ph_buf_view(&negative), err);
     }
-    free(negative);
     ph_shares_forget(mailboxes);
     return result == PH_OK ? ph_granted_groups_prune(mailboxes, err) : result;
 }

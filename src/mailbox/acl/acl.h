@@ -4,7 +4,8 @@
  * mailbox/acl/rights.h.
  *
  * An identifier is a user of this server, a group (mailbox/acl/group_rights.h), or "anyone", which is every user. A leading "-"
- * makes the rights negative.
+ * makes the rights negative. Callers give and get addresses, and the store holds ids. An entry whose id has ended gives nothing,
+ * and is not listed.
  * The owner has no entry, and always has all rights. A list goes with its mailbox: kept when that is renamed, deleted when it is
  * deleted, and what was given to a user when the user is removed.
  *
@@ -21,12 +22,16 @@ struct ph_mailbox_row;
 
 enum { PH_ACL_ENTRIES_MAX = 1000 }; /* of one mailbox */
 
-/* As it is stored. A name without domain is of the domain of OWNER. PH_EINVALID: nobody can have such a name. */
-int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner, struct ph_arena *arena,
+/* Makes the address in IDENTIFIER canonical. Without a domain it gets that of OWNER_ADDRESS. PH_EINVALID: nobody can have such a name. */
+int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner_address, struct ph_arena *arena,
                       struct ph_bytes *out_identifier, struct ph_error *err) PH_MUST_USE;
 
+/* Returns the entry, without rights, for the identifier STORED. Its `identifier` is empty if the id has ended. Does not block. */
+struct ph_acl_entry ph_acl_entry_of(const struct ph_mailboxes *mailboxes, struct ph_bytes stored,
+                                    struct ph_arena *arena);
+
 /* The list of USER's mailbox NAME, ARENA's; its first entry says what the owner has. */
-int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                struct ph_bytes name, struct ph_arena *arena, struct ph_acl_entry **out_entries,
                size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
@@ -34,14 +39,18 @@ enum ph_acl_how { PH_ACL_REPLACE, PH_ACL_ADD, PH_ACL_REMOVE };
 
 /* An entry without rights is removed. PH_EINVALID: an identifier as above, or of no user or group here, or the owner, to whom
  * nothing can be given or taken; PH_EDENIED also: only an administrator may give something to anyone here; PH_ELIMIT; PH_EBUSY: others change it all the time. */
-int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                struct ph_bytes name, struct ph_bytes identifier, enum ph_acl_how how, unsigned rights,
                struct ph_error *err) PH_MUST_USE;
+/* Does the same for an identifier that already holds the id, such as the `stored` of an entry. */
+int ph_acl_set_stored(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                      struct ph_bytes name, struct ph_bytes stored, enum ph_acl_how how, unsigned rights,
+                      struct ph_error *err) PH_MUST_USE;
 
 /* ---- For the mailbox layer ---- */
 
 /* Reports whether USER's account was made by `shared-mailbox create`. Does not block. */
-bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_bytes user);
+bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_id user);
 /* MAILBOX, which is new, gets the list of PARENT; none where James has the lists. */
 int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
                    const struct ph_uuid *mailbox, struct ph_error *err) PH_MUST_USE;
@@ -49,7 +58,6 @@ int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
 int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                               struct ph_error *err) PH_MUST_USE;
 /* Whatever was given to USER, or taken from him: the account is removed. */
-int ph_acl_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                       struct ph_error *err) PH_MUST_USE;
+int ph_acl_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -3,6 +3,8 @@
  * What acl.h, rights.h and shares.h promise, on every engine. Where an Apache James has the lists, they are written as it writes
  * them; ph_acl_set refuses there.
  */
+#include "account/accounts.h"
+#include "account/ids.h"
 #include "mailbox/acl/acl.h"
 
 #include <setjmp.h>
@@ -14,8 +16,10 @@
 #include <cmocka.h>
 
 #include "db/statement_ids.h"
+#include "mailbox/acl/owners.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/message/copy.h"
+#include "mailbox/owner.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/manage.h"
@@ -23,6 +27,7 @@
 #include "store/account/user.h"
 #include "store/mailbox/acl.h"
 
+#define ID(text) ph_id_stored(ph_bytes_str(text))
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"
 #define CAROL "carol@example.org"
@@ -32,6 +37,7 @@ static const struct ph_test_engine *engine;
 struct fixture {
     struct ph_test_mail mail;
     struct ph_mailboxes *all;
+    struct ph_accounts *accounts; /* NULL in most tests */
     struct ph_error err;
     struct ph_access alice;
     struct ph_access bob;
@@ -42,8 +48,7 @@ struct fixture {
 static void add_user(struct fixture *f, const char *name)
 {
     struct ph_plan plan;
-    const struct ph_user_row row = {
-        .name = ph_bytes_str(name), .password = PH_BYTES("x"), .alg = PH_BYTES("SHA-512")};
+    const struct ph_user_row row = {.id = ID(name), .password = PH_BYTES("x"), .alg = PH_BYTES("SHA-512")};
     ph_plan_init(&plan, &f->mail.arena);
     ph_store_user_add(&plan, &row, PH_BYTES("example.org"));
     assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &f->err), PH_OK);
@@ -73,6 +78,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct fixture *f = *state;
+    ph_accounts_free(&f->accounts);
     ph_test_mail_fini(&f->mail);
     free(f);
     return 0;
@@ -80,8 +86,7 @@ static int teardown(void **state)
 
 static void create(struct fixture *f, const char *name)
 {
-    assert_int_equal(ph_mailbox_create(f->all, &f->alice, PH_BYTES(ALICE), ph_bytes_str(name), &f->err),
-                     PH_OK);
+    assert_int_equal(ph_mailbox_create(f->all, &f->alice, ID(ALICE), ph_bytes_str(name), &f->err), PH_OK);
 }
 
 /* As James changes a list: of another process, so it is read anew. */
@@ -91,8 +96,8 @@ static void put_as_james(struct fixture *f, const char *name, const char *who, u
     struct ph_plan plan;
     char letters[PH_RIGHTS_TEXT_MAX];
     char words[2 * PH_RIGHTS_TEXT_MAX] = "";
-    assert_int_equal(ph_mailbox_open_made(f->all, &f->alice, PH_BYTES(ALICE), ph_bytes_str(name),
-                                          &f->mail.arena, &mailbox, &f->err),
+    assert_int_equal(ph_mailbox_open_made(f->all, &f->alice, ID(ALICE), ph_bytes_str(name), &f->mail.arena,
+                                          &mailbox, &f->err),
                      PH_OK);
     ph_rights_format(rights, false, letters);
     for (const char *letter = letters; *letter != '\0'; letter++) {
@@ -115,8 +120,8 @@ static void share_rights(struct fixture *f, const char *name, const char *who, u
 {
     if (f->is_shared) {
         put_as_james(f, name, who, rights);
-    } else if (ph_acl_set(f->all, &f->alice, PH_BYTES(ALICE), ph_bytes_str(name), ph_bytes_str(who),
-                          PH_ACL_REPLACE, rights, &f->err) != PH_OK) {
+    } else if (ph_acl_set(f->all, &f->alice, ID(ALICE), ph_bytes_str(name), ph_bytes_str(who), PH_ACL_REPLACE,
+                          rights, &f->err) != PH_OK) {
         fail_msg("%s", f->err.text);
     }
 }
@@ -131,8 +136,7 @@ static void share(struct fixture *f, const char *name, const char *who, const ch
 static int open_as(struct fixture *f, const struct ph_access *who, const char *name,
                    struct ph_mailbox *out_mailbox)
 {
-    return ph_mailbox_open(f->all, who, PH_BYTES(ALICE), ph_bytes_str(name), &f->mail.arena, out_mailbox,
-                           &f->err);
+    return ph_mailbox_open(f->all, who, ID(ALICE), ph_bytes_str(name), &f->mail.arena, out_mailbox, &f->err);
 }
 
 static int add_name(const struct ph_mailbox *mailbox, void *ctx)
@@ -168,7 +172,7 @@ static void what_is_shared_is_found_and_nothing_else(void **state)
     expect_shared(f, &f->bob, "Work ");
     expect_shared(f, &f->carol, "");
     assert_int_equal(open_as(f, &f->bob, "Work", &mailbox), PH_OK);
-    assert_true(ph_bytes_eq(mailbox.user, PH_BYTES(ALICE)));
+    assert_true(ph_id_eq(mailbox.user, ID(ALICE)));
     assert_int_equal(ph_message_get(f->all, &f->bob, &mailbox, &id, &message, &f->err), PH_OK);
     assert_int_equal(open_as(f, &f->bob, "Private", &mailbox), PH_ENOTFOUND);
     assert_int_equal(open_as(f, &f->carol, "Work", &mailbox), PH_ENOTFOUND);
@@ -251,21 +255,18 @@ static void nothing_tells_of_a_mailbox_that_is_hidden(void **state)
         ph_plan_init(&plan, &f->mail.arena);
         for (unsigned twice = 0; twice < 2; twice++) {
             assert_int_equal(open_as(f, &f->bob, names[i], &mailbox), PH_ENOTFOUND);
+            assert_int_equal(ph_mailbox_append(f->all, &f->bob, ID(ALICE), name, &append, &plan, &f->err),
+                             PH_ENOTFOUND);
             assert_int_equal(
-                ph_mailbox_append(f->all, &f->bob, PH_BYTES(ALICE), name, &append, &plan, &f->err),
+                ph_acl_get(f->all, &f->bob, ID(ALICE), name, &f->mail.arena, &entries, &count, &f->err),
                 PH_ENOTFOUND);
-            assert_int_equal(
-                ph_acl_get(f->all, &f->bob, PH_BYTES(ALICE), name, &f->mail.arena, &entries, &count, &f->err),
-                PH_ENOTFOUND);
-            assert_int_equal(ph_acl_set(f->all, &f->bob, PH_BYTES(ALICE), name, PH_BYTES(BOB), PH_ACL_ADD,
+            assert_int_equal(ph_acl_set(f->all, &f->bob, ID(ALICE), name, PH_BYTES(BOB), PH_ACL_ADD,
                                         PH_RIGHT_READ, &f->err),
                              PH_ENOTFOUND);
-            assert_int_equal(ph_mailbox_create(f->all, &f->bob, PH_BYTES(ALICE), name, &f->err), PH_EDENIED);
-            assert_int_equal(
-                ph_mailbox_rename(f->all, &f->bob, PH_BYTES(ALICE), name, PH_BYTES("New"), &f->err),
-                PH_ENOTFOUND);
-            assert_int_equal(ph_mailbox_delete(f->all, &f->bob, PH_BYTES(ALICE), name, &f->err),
+            assert_int_equal(ph_mailbox_create(f->all, &f->bob, ID(ALICE), name, &f->err), PH_EDENIED);
+            assert_int_equal(ph_mailbox_rename(f->all, &f->bob, ID(ALICE), name, PH_BYTES("New"), &f->err),
                              PH_ENOTFOUND);
+            assert_int_equal(ph_mailbox_delete(f->all, &f->bob, ID(ALICE), name, &f->err), PH_ENOTFOUND);
         }
     }
     struct ph_test_cost after = ph_test_cost(f->mail.store.db);
@@ -278,7 +279,7 @@ static void nothing_is_written_to_withdraw_what_nobody_could_give(void **state)
     struct fixture *f = *state;
     create(f, "Work");
     struct ph_test_cost before = ph_test_cost(f->mail.store.db);
-    assert_int_equal(ph_acl_set(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"),
+    assert_int_equal(ph_acl_set(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"),
                                 PH_BYTES("nobody@example.org"), PH_ACL_REMOVE, PH_RIGHTS_ALL, &f->err),
                      ph_db_traits(f->mail.store.db)->is_shared ? PH_EINVALID : PH_OK);
     assert_int_equal(ph_test_cost(f->mail.store.db).writes, before.writes);
@@ -292,10 +293,10 @@ static void the_owner_has_all_rights_always(void **state)
     if (f->is_shared) {
         put_as_james(f, "Work", "-" ALICE, PH_RIGHTS_ALL);
     } else {
-        assert_int_equal(ph_acl_set(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"), PH_BYTES("Alice"),
+        assert_int_equal(ph_acl_set(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"), PH_BYTES("Alice"),
                                     PH_ACL_REPLACE, PH_RIGHT_READ, &f->err),
                          PH_EINVALID);
-        assert_int_equal(ph_acl_set(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"), PH_BYTES("-" ALICE),
+        assert_int_equal(ph_acl_set(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"), PH_BYTES("-" ALICE),
                                     PH_ACL_ADD, PH_RIGHTS_ALL, &f->err),
                          PH_EINVALID);
     }
@@ -307,7 +308,7 @@ static void the_owner_has_all_rights_always(void **state)
     asked -= ph_test_count(f->mail.store.db, PH_STMT_ACL_LIST);
     asked -= ph_test_count(f->mail.store.db, PH_STMT_ACL_MAILBOXES);
     assert_int_equal(asked, 0); /* one's own cost nothing */
-    assert_int_equal(ph_mailbox_delete(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"), &f->err), PH_OK);
+    assert_int_equal(ph_mailbox_delete(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"), &f->err), PH_OK);
 }
 
 static void identifiers_are_of_users(void **state)
@@ -325,13 +326,13 @@ static void identifiers_are_of_users(void **state)
     size_t count;
     create(f, "Work");
     for (unsigned i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        int result = ph_acl_set(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"),
+        int result = ph_acl_set(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"),
                                 ph_bytes_str(cases[i].identifier), PH_ACL_ADD, PH_RIGHT_LOOKUP, &f->err);
         assert_int_equal(result, f->is_shared ? PH_EINVALID : cases[i].result);
     }
-    assert_int_equal(ph_acl_get(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"), &f->mail.arena,
-                                &entries, &count, &f->err),
-                     PH_OK);
+    assert_int_equal(
+        ph_acl_get(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"), &f->mail.arena, &entries, &count, &f->err),
+        PH_OK);
     assert_int_equal(count, f->is_shared ? 1 : 4);
     assert_true(ph_bytes_eq(entries[0].identifier, PH_BYTES(ALICE)));
     assert_int_equal(entries[0].rights, PH_RIGHTS_ALL);
@@ -381,7 +382,7 @@ static void other_nodes_follow_in_time(void **state)
 static void a_name_that_another_node_took_away_leads_nowhere(void **state)
 {
     struct fixture *f = *state;
-    struct ph_bytes alice = PH_BYTES(ALICE);
+    struct ph_id alice = ID(ALICE);
     struct ph_mailbox mailbox;
     if (ph_db_traits(f->mail.store.db)->is_local) {
         return;
@@ -415,8 +416,8 @@ static void a_uidvalidity_that_is_taken_over_is_known_to_all(void **state)
     create(f, "Work");
     share(f, "Work", BOB, "lr");
     assert_int_equal(open_as(f, &f->bob, "Work", &mailbox), PH_OK);
-    assert_int_equal(ph_mailbox_adopt(f->all, &ph_test_mail_administrator, PH_BYTES(ALICE), PH_BYTES("Work"),
-                                      12345, 1001, false, &f->mail.arena, &adoption, &f->err),
+    assert_int_equal(ph_mailbox_adopt(f->all, &ph_test_mail_administrator, ID(ALICE), PH_BYTES("Work"), 12345,
+                                      1001, false, &f->mail.arena, &adoption, &f->err),
                      PH_OK);
     assert_int_equal(open_as(f, &f->bob, "Work", &mailbox), PH_OK);
     assert_int_equal(mailbox.uid_validity, 12345);
@@ -431,11 +432,9 @@ static void a_list_goes_with_its_mailbox(void **state)
     create(f, "Work.Old");
     share(f, "Work.Old", BOB, "lr");
     assert_int_equal(
-        ph_mailbox_rename(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"), PH_BYTES("Play"), &f->err),
-        PH_OK);
+        ph_mailbox_rename(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"), PH_BYTES("Play"), &f->err), PH_OK);
     expect_shared(f, &f->bob, "Play.Old ");
-    assert_int_equal(ph_mailbox_delete(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Play.Old"), &f->err),
-                     PH_OK);
+    assert_int_equal(ph_mailbox_delete(f->all, &f->alice, ID(ALICE), PH_BYTES("Play.Old"), &f->err), PH_OK);
     expect_shared(f, &f->bob, "");
     /* It has the id that the first one had. */
     create(f, "Work.Old");
@@ -449,24 +448,82 @@ static void what_a_removed_user_had_nobody_gets(void **state)
     share(f, "Work", BOB, "lr");
     share(f, "Work", "-" BOB, "r");
     share(f, "Work", CAROL, "lr");
-    assert_int_equal(ph_acl_forget_user(f->all, PH_BYTES(BOB), &f->err), PH_OK);
+    assert_int_equal(ph_acl_forget_user(f->all, ID(BOB), &f->err), PH_OK);
     expect_shared(f, &f->bob, ""); /* whoever is called so next */
     expect_shared(f, &f->carol, "Work ");
     struct ph_acl_entry *entries;
     size_t count;
-    assert_int_equal(ph_acl_get(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"), &f->mail.arena,
-                                &entries, &count, &f->err),
-                     PH_OK);
+    assert_int_equal(
+        ph_acl_get(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"), &f->mail.arena, &entries, &count, &f->err),
+        PH_OK);
     assert_int_equal(count, 2);
-    assert_int_equal(ph_mailbox_delete_all(f->all, &ph_test_mail_administrator, PH_BYTES(ALICE), &f->err),
-                     PH_OK);
+    assert_int_equal(ph_mailbox_delete_all(f->all, &ph_test_mail_administrator, ID(ALICE), &f->err), PH_OK);
     expect_shared(f, &f->carol, "");
+}
+
+/* EXPECTED has the identifiers of Alice's mailbox Work, each followed by a blank. */
+static void expect_identifiers(struct fixture *f, const char *expected)
+{
+    struct ph_acl_entry *entries;
+    size_t count;
+    const char *text = "";
+    assert_int_equal(
+        ph_acl_get(f->all, &f->alice, ID(ALICE), PH_BYTES("Work"), &f->mail.arena, &entries, &count, &f->err),
+        PH_OK);
+    for (size_t i = 0; i < count; i++) {
+        text = ph_arena_printf(&f->mail.arena, "%s%s ", text,
+                               ph_arena_strdup(&f->mail.arena, entries[i].identifier));
+    }
+    assert_string_equal(text, expected);
+}
+
+static void rights_and_kept_names_follow_the_id(void **state)
+{
+    struct fixture *f = *state;
+    struct ph_arena *arena = &f->mail.arena;
+    struct ph_id owner;
+    struct ph_bytes name;
+    if (f->is_shared) {
+        return; /* there an id is its address */
+    }
+    const struct ph_accounts_options options = {.db = f->mail.store.db,
+                                                .clock = &ph_clock_system,
+                                                .rand = &ph_rand_system,
+                                                .argon2_memory_kib = 64,
+                                                .argon2_passes = 1};
+    assert_int_equal(ph_accounts_new(&options, &f->accounts, &f->err), PH_OK);
+    ph_mailboxes_set_accounts(f->all, f->accounts);
+    create(f, "Work");
+    share(f, "Work", BOB, "lr");
+    const struct ph_bytes kept =
+        ph_owners_keep(f->all, ID(CAROL), PH_BYTES("Other Users.bob@example_org.Old"), arena);
+
+    assert_int_equal(ph_id_rename(f->accounts, ID(BOB), PH_BYTES("rob@example.org"), PH_NO_ID, &f->err),
+                     PH_OK);
+    ph_mailboxes_forget_user(f->all, ID(BOB));
+    const struct ph_access next = {.user = ph_user_id(f->accounts, PH_BYTES(BOB))};
+    expect_identifiers(f, ALICE " rob@example.org ");
+    expect_shared(f, &f->bob, "Work ");
+    expect_shared(f, &next, "");
+    assert_string_equal(ph_arena_strdup(arena, ph_owners_show(f->all, ID(CAROL), kept, arena)),
+                        "Other Users.rob@example_org.Old");
+    assert_true(ph_owners_parse(f->all, ID(CAROL), PH_BYTES("Other Users.bob@example_org.Old"), arena, &owner,
+                                &name));
+    assert_true(ph_id_eq(owner, next.user));
+    assert_false(ph_owners_parse(f->all, ID(CAROL), ph_other_users_replace(kept, next.user.text, arena),
+                                 arena, &owner, &name));
+
+    assert_int_equal(ph_id_end(f->accounts, ID(BOB), &f->err), PH_OK);
+    ph_mailboxes_forget_user(f->all, ID(BOB));
+    expect_identifiers(f, ALICE " ");
+    expect_shared(f, &f->bob, "");
+    assert_int_equal(ph_owners_show(f->all, ID(CAROL), kept, arena).len, 0);
 }
 
 static void below_a_mailbox_its_list_holds(void **state)
 {
     struct fixture *f = *state;
-    struct ph_bytes alice = PH_BYTES(ALICE);
+    struct ph_id alice = ID(ALICE);
     struct ph_mailbox mailbox;
     create(f, "Work");
     create(f, "Work.Hidden");
@@ -559,7 +616,7 @@ static void try_all(struct model *model, unsigned box, unsigned user)
     struct fixture *f = model->f;
     const struct ph_access *who = user == 0 ? &f->bob : &f->carol;
     const struct ph_mailbox *mailbox = &model->mailbox[box];
-    struct ph_bytes alice = PH_BYTES(ALICE);
+    struct ph_id alice = ID(ALICE);
     struct ph_bytes name = ph_bytes_str(boxes[box]);
     unsigned has = rights_of(model, box, user);
     struct ph_mailbox found;
@@ -609,7 +666,7 @@ static void everybody_may_do_what_the_lists_say(void **state)
         assert_int_equal(
             ph_test_mail_deliver(&f->mail, ALICE, boxes[i], "a: b\r\n\r\n", "c\r\n", &model.message[i]),
             PH_OK);
-        assert_int_equal(ph_mailbox_open(f->all, &f->alice, PH_BYTES(ALICE), ph_bytes_str(boxes[i]), &arena,
+        assert_int_equal(ph_mailbox_open(f->all, &f->alice, ID(ALICE), ph_bytes_str(boxes[i]), &arena,
                                          &model.mailbox[i], &f->err),
                          PH_OK);
     }
@@ -650,6 +707,7 @@ int main(void)
         TEST(a_uidvalidity_that_is_taken_over_is_known_to_all),
         TEST(a_list_goes_with_its_mailbox),
         TEST(what_a_removed_user_had_nobody_gets),
+        TEST(rights_and_kept_names_follow_the_id),
         TEST(below_a_mailbox_its_list_holds),
         TEST(everybody_may_do_what_the_lists_say),
     };

@@ -2,6 +2,7 @@
 #include "mailbox/acl/group_rights.h"
 
 #include "account/account_state.h"
+#include "account/ids.h"
 #include "account/mapping/groups.h"
 #include "base/array.h"
 #include "base/local.h"
@@ -25,73 +26,74 @@ struct listing {
     struct ph_membership *first;
 };
 
-static void add_group(struct ph_bytes group, struct ph_bytes value, void *ctx)
+static void add_group(struct ph_bytes name, struct ph_bytes value, void *ctx)
 {
     struct listing *listing = ctx;
     struct ph_membership *item = ph_arena_alloc(listing->arena, sizeof *item);
     (void)value;
-    *item = (struct ph_membership){listing->first, ph_arena_bytes(listing->arena, group), .gives = true};
+    *item =
+        (struct ph_membership){listing->first, ph_id_copy(listing->arena, ph_id_stored(name)), .gives = true};
     listing->first = item;
 }
 
 struct ph_membership *ph_granted_groups(struct ph_mailboxes *mailboxes, struct ph_arena *arena)
 {
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     struct listing listing = {.arena = arena};
-    if (ph_mailboxes_account_states(mailboxes) != NULL) {
-        ph_account_state_each(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, PH_BYTES(""),
-                              add_group, &listing);
+    if (states != NULL) {
+        ph_account_state_each(states, PH_ACCOUNT_GRANTED_GROUP, PH_BYTES(""), add_group, &listing);
+    }
+    for (struct ph_membership **link = &listing.first; *link != NULL;) {
+        if (ph_id_is_current(states, (*link)->group)) {
+            link = &(*link)->next;
+        } else {
+            *link = (*link)->next;
+        }
     }
     return listing.first;
 }
 
-static bool is_recorded(struct ph_mailboxes *mailboxes, struct ph_bytes group)
+static bool is_recorded(struct ph_mailboxes *mailboxes, struct ph_id group)
 {
-    return ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group, NULL,
-                                NULL);
+    return ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group.text,
+                                NULL, NULL);
 }
 
-int ph_granted_group_add(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_error *err)
+int ph_granted_group_add(struct ph_mailboxes *mailboxes, struct ph_id group, struct ph_error *err)
 {
     return is_recorded(mailboxes, group)
                ? PH_OK
-               : ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group,
-                                      PH_BYTES("1"), err);
+               : ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP,
+                                      group.text, PH_BYTES("1"), err);
 }
 
-struct finding {
-    bool is_found;
-    struct ph_uuid mailbox;
-};
-
-static int take_first(const struct ph_uuid *mailbox, void *ctx)
+static int note_entry(const struct ph_uuid *mailbox, void *has_entry)
 {
-    *(struct finding *)ctx = (struct finding){true, *mailbox};
+    (void)mailbox;
+    *(bool *)has_entry = true;
     return 1;
 }
 
 static int find_row(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
-    const int result = ph_store_acl_mailboxes_take(rows, take_first, ctx, err);
+    const int result = ph_store_acl_mailboxes_take(rows, note_entry, ctx, err);
     (void)index;
     return result == 1 ? PH_OK : result;
 }
 
-/* Finds a mailbox that has an entry for GROUP. Returns PH_ENOTFOUND if there is none. */
-static int find_entry(struct ph_mailboxes *mailboxes, struct ph_bytes group, bool counts_negative,
-                      struct ph_uuid *out_mailbox, struct ph_error *err)
+/* Returns PH_ENOTFOUND if no mailbox has a positive or a negative entry for GROUP. */
+static int find_entry(struct ph_mailboxes *mailboxes, struct ph_id group, struct ph_error *err)
 {
     PH_LOCAL_BUF(negative, SIZE_MAX);
     struct ph_value params[2][1];
-    struct finding finding = {0};
+    bool has_entry = false;
     ph_buf_str(&negative, "-" PH_ACL_GROUP);
-    ph_buf_bytes(&negative, group);
+    ph_buf_bytes(&negative, group.text);
     const struct ph_db_read reads[] = {
         ph_store_acl_mailboxes_read(ph_bytes_from(ph_buf_view(&negative), 1), params[0]),
         ph_store_acl_mailboxes_read(ph_buf_view(&negative), params[1])};
-    const int result =
-        ph_db_query_each(mailboxes->db, reads, counts_negative ? 2 : 1, NULL, find_row, &finding, err);
-    *out_mailbox = finding.mailbox;
-    return result != PH_OK || finding.is_found ? result : PH_ENOTFOUND;
+    const int result = ph_db_query_each(mailboxes->db, reads, 2, NULL, find_row, &has_entry, err);
+    return result != PH_OK || has_entry ? result : PH_ENOTFOUND;
 }
 
 static int read_mailbox(struct ph_mailboxes *mailboxes, struct ph_arena *arena, struct ph_mailbox_row *row,
@@ -102,14 +104,6 @@ static int read_mailbox(struct ph_mailboxes *mailboxes, struct ph_arena *arena, 
     const struct ph_db_read read = ph_store_mailbox_by_id_read(&row->id, params);
     PH_TRY(ph_db_query_values(mailboxes->db, read.stmt, params, 1, &rows, err));
     return ph_store_mailbox_by_id_take(rows, arena, row, err);
-}
-
-int ph_granted_group_find(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_arena *arena,
-                          struct ph_mailbox_row *out_row, struct ph_error *err)
-{
-    const int result =
-        is_recorded(mailboxes, group) ? find_entry(mailboxes, group, false, &out_row->id, err) : PH_ENOTFOUND;
-    return result == PH_OK ? read_mailbox(mailboxes, arena, out_row, err) : result;
 }
 
 struct ids {
@@ -129,8 +123,8 @@ static int take_ids(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     return ph_store_acl_mailboxes_take(rows, take_id, ctx, err);
 }
 
-int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_bytes group,
-                            void (*each)(struct ph_bytes user, void *ctx), void *ctx, struct ph_error *err)
+int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_id group,
+                            void (*each)(struct ph_id user, void *ctx), void *ctx, struct ph_error *err)
 {
     if (!is_recorded(mailboxes, group)) {
         return PH_OK;
@@ -140,7 +134,8 @@ int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_bytes grou
     struct ids ids = {0};
     ph_arena_init(&arena, 0);
     const struct ph_db_read read = ph_store_acl_mailboxes_read(
-        ph_bytes_str(ph_arena_printf(&arena, PH_ACL_GROUP "%s", ph_arena_strdup(&arena, group))), params);
+        ph_bytes_str(ph_arena_printf(&arena, PH_ACL_GROUP "%s", ph_arena_strdup(&arena, group.text))),
+        params);
     int result = ph_db_query_each(mailboxes->db, &read, 1, NULL, take_ids, &ids, err);
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
         struct ph_mailbox_row row = {.id = ids.list.items[i]};
@@ -155,19 +150,17 @@ int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_bytes grou
     return result;
 }
 
-static int prune(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_error *err)
+static int prune(struct ph_mailboxes *mailboxes, struct ph_id group, struct ph_error *err)
 {
-    struct ph_uuid mailbox;
-    const int result = find_entry(mailboxes, group, true, &mailbox, err);
+    const int result = find_entry(mailboxes, group, err);
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    PH_TRY(ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group,
+    PH_TRY(ph_account_state_set(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_GRANTED_GROUP, group.text,
                                 PH_BYTES(""), err));
     /* A concurrent grant may have seen the record just before it was removed. */
-    return find_entry(mailboxes, group, true, &mailbox, err) != PH_ENOTFOUND
-               ? ph_granted_group_add(mailboxes, group, err)
-               : PH_OK;
+    return find_entry(mailboxes, group, err) != PH_ENOTFOUND ? ph_granted_group_add(mailboxes, group, err)
+                                                             : PH_OK;
 }
 
 int ph_granted_groups_prune(struct ph_mailboxes *mailboxes, struct ph_error *err)
@@ -185,7 +178,7 @@ int ph_granted_groups_prune(struct ph_mailboxes *mailboxes, struct ph_error *err
 
 /* ---- The groups of a user ---- */
 
-struct ph_membership *ph_memberships_read(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+struct ph_membership *ph_memberships_read(struct ph_mailboxes *mailboxes, struct ph_id user,
                                           struct ph_arena *arena)
 {
     struct ph_membership *first = ph_granted_groups(mailboxes, arena);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/acl/other_users.h"
 
+#include "base/local.h"
 #include "mailbox/name.h"
 
 static const struct ph_bytes prefix = {(const uint8_t *)PH_OTHER_USERS ".", sizeof PH_OTHER_USERS};
@@ -11,7 +12,7 @@ static bool is_escaped(uint8_t c)
     return c == '_' || c == '=' || c == '%' || c == '*';
 }
 
-void ph_other_users_put(struct ph_buf *out, struct ph_bytes user, struct ph_bytes name)
+static void put_owner(struct ph_buf *out, struct ph_bytes user)
 {
     ph_buf_bytes(out, prefix);
     for (size_t i = 0; i < user.len; i++) {
@@ -26,8 +27,22 @@ void ph_other_users_put(struct ph_buf *out, struct ph_bytes user, struct ph_byte
             ph_buf_byte(out, c);
         }
     }
+}
+
+void ph_other_users_put(struct ph_buf *out, struct ph_bytes address, struct ph_bytes name)
+{
+    put_owner(out, address);
     ph_buf_byte(out, PH_MAILBOX_DELIMITER);
     ph_buf_bytes(out, name);
+}
+
+struct ph_bytes ph_other_users_replace(struct ph_bytes name, struct ph_bytes address, struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(text, SIZE_MAX);
+    const struct ph_bytes rest = ph_bytes_from(name, prefix.len);
+    put_owner(&text, address);
+    ph_buf_bytes(&text, ph_bytes_from(rest, ph_bytes_find(rest, PH_MAILBOX_DELIMITER)));
+    return ph_arena_bytes(arena, ph_buf_view(&text));
 }
 
 static int digit_of(uint8_t c)
@@ -64,9 +79,9 @@ static bool read_user(struct ph_bytes level, bool needs_domain, uint8_t *out_tex
 }
 
 void ph_other_users_parse(struct ph_bytes self, struct ph_bytes name, struct ph_arena *arena,
-                          struct ph_bytes *out_user, struct ph_bytes *out_name)
+                          struct ph_bytes *out_address, struct ph_bytes *out_name)
 {
-    *out_user = self;
+    *out_address = self;
     *out_name = name;
     if (!ph_bytes_starts(name, prefix)) {
         return;
@@ -77,7 +92,7 @@ void ph_other_users_parse(struct ph_bytes self, struct ph_bytes name, struct ph_
     size_t len = 0;
     /* Users of a James without virtual hosting have no domain. */
     if (read_user(level, ph_bytes_find(self, '@') < self.len, user, &len)) {
-        *out_user = ph_bytes_of(user, len);
+        *out_address = ph_bytes_of(user, len);
         *out_name = ph_bytes_from(rest, level.len + 1);
     }
 }

@@ -118,12 +118,30 @@ static void what_is_read_is_written_so(void **state)
     ph_arena_fini(&arena);
 }
 
+static void only_the_owner_is_replaced(void **state)
+{
+    static const char *const cases[][2] = {
+        {"Other Users.bo@b_test.Work.Old", "Other Users.al@a_test#17.Work.Old"},
+        {"Other Users.bo@b_test", "Other Users.al@a_test#17"},
+    };
+    struct ph_arena arena;
+    (void)state;
+    ph_arena_init(&arena, 0);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct ph_bytes name =
+            ph_other_users_replace(ph_bytes_str(cases[i][0]), PH_BYTES("al@a.test#17"), &arena);
+        assert_string_equal(ph_arena_strdup(&arena, name), cases[i][1]);
+    }
+    ph_arena_fini(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_say_whose_mailbox_it_is),
         cmocka_unit_test(every_name_has_one_spelling),
         cmocka_unit_test(what_is_read_is_written_so),
+        cmocka_unit_test(only_the_owner_is_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,8 +5,8 @@
 #include "mailbox/changes/log.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
+#include "mailbox/owner.h"
 #include "mailbox/separator.h"
-#include "mailbox/user/move-private.h"
 
 /* ---- Letters ---- */
 
@@ -78,18 +78,18 @@ void ph_rights_format(unsigned rights, bool with_obsolete, char out_text[PH_RIGH
 /* ---- Lists ---- */
 
 /* "anyone" is called "anybody" by James, and "authenticated", which all are who ask; no user has such a name. */
-static bool is_meant(struct ph_bytes identifier, struct ph_bytes user)
+static bool is_meant(struct ph_bytes identifier, struct ph_id user)
 {
-    return ph_bytes_eq(identifier, user) || ph_bytes_eq(identifier, PH_BYTES("anyone")) ||
+    return ph_bytes_eq(identifier, user.text) || ph_bytes_eq(identifier, PH_BYTES("anyone")) ||
            ph_bytes_eq(identifier, PH_BYTES("anybody")) || ph_bytes_eq(identifier, PH_BYTES("authenticated"));
 }
 
-unsigned ph_rights_by_acl(const struct ph_acl_entry *entries, size_t count, struct ph_bytes user)
+unsigned ph_rights_by_acl(const struct ph_acl_entry *entries, size_t count, struct ph_id user)
 {
     unsigned given = 0;
     unsigned taken = 0;
     for (size_t i = 0; i < count; i++) {
-        struct ph_bytes identifier = entries[i].identifier;
+        struct ph_bytes identifier = entries[i].stored;
         if (is_meant(identifier, user)) {
             given |= entries[i].rights;
         } else if (ph_bytes_starts(identifier, PH_BYTES("-")) &&
@@ -121,32 +121,33 @@ struct ph_message_kept ph_rights_kept(unsigned rights, const struct ph_message_k
 
 /* ---- Deciding ---- */
 
-int ph_rights_check_owner(const struct ph_access *access, struct ph_bytes user, struct ph_error *err)
+int ph_rights_check_owner(const struct ph_access *access, struct ph_id user, struct ph_error *err)
 {
     return ph_rights_are_owners(access, user)
                ? PH_OK
-               : ph_fail(err, PH_EDENIED, "%.*s does not have permission to do this in the mailboxes of %.*s",
-                         (int)access->user.len, (const char *)access->user.ptr, (int)user.len,
-                         (const char *)user.ptr);
+               : ph_fail(err, PH_EDENIED, "only the owner has permission to do this in these mailboxes");
 }
 
 /* Fails because the rights HAS lack some of NEEDED. NAME is for the error text. */
-static int refuse(unsigned has, unsigned needed, const struct ph_access *access, struct ph_bytes user,
-                  struct ph_bytes name, struct ph_error *err)
+static int refuse(const struct ph_mailboxes *mailboxes, unsigned has, unsigned needed,
+                  const struct ph_access *access, struct ph_id user, struct ph_bytes name,
+                  struct ph_error *err)
 {
+    const struct ph_bytes owner = ph_owner_address(mailboxes, user);
+    const struct ph_bytes asker = ph_owner_address(mailboxes, access->user);
     if ((has & PH_RIGHT_LOOKUP) == 0) {
         return ph_fail(err, PH_ENOTFOUND, "mailbox %.*s of %.*s does not exist", (int)name.len,
-                       (const char *)name.ptr, (int)user.len, (const char *)user.ptr);
+                       (const char *)name.ptr, (int)owner.len, (const char *)owner.ptr);
     }
     char text[PH_RIGHTS_TEXT_MAX];
     ph_rights_format(needed & ~has, false, text);
-    return ph_fail(err, PH_EDENIED, "%.*s lacks the right %s on mailbox %.*s of %.*s", (int)access->user.len,
-                   (const char *)access->user.ptr, text, (int)name.len, (const char *)name.ptr, (int)user.len,
-                   (const char *)user.ptr);
+    return ph_fail(err, PH_EDENIED, "%.*s lacks the right %s on mailbox %.*s of %.*s", (int)asker.len,
+                   (const char *)asker.ptr, text, (int)name.len, (const char *)name.ptr, (int)owner.len,
+                   (const char *)owner.ptr);
 }
 
 static int judge(struct ph_mailboxes *mailboxes, unsigned has, unsigned needed,
-                 const struct ph_access *access, struct ph_bytes user, struct ph_bytes name,
+                 const struct ph_access *access, struct ph_id user, struct ph_bytes name,
                  struct ph_error *err)
 {
     if (needed == 0 ? (has & PH_RIGHTS_TO_KNOW) != 0 : (has & needed) == needed) {
@@ -154,7 +155,7 @@ static int judge(struct ph_mailboxes *mailboxes, unsigned has, unsigned needed,
     }
     struct ph_buf shown = PH_BUF(SIZE_MAX);
     ph_mailbox_name_format(name, ph_mailboxes_separator(mailboxes), &shown);
-    int result = refuse(has, needed, access, user, ph_bytes_str(ph_buf_cstr(&shown)), err);
+    int result = refuse(mailboxes, has, needed, access, user, ph_bytes_str(ph_buf_cstr(&shown)), err);
     ph_buf_fini(&shown);
     return result;
 }
@@ -169,8 +170,10 @@ int ph_rights_of(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     }
     struct ph_shares *shares = NULL;
     *out_rights = 0;
-    /* A session that opened the mailbox before its owner was renamed must not write under the old name. */
-    int result = ph_mailbox_check_owner_name(mailboxes, mailbox->user, err);
+    if (ph_owner_has_ended(mailboxes, mailbox->user)) {
+        return PH_OK;
+    }
+    int result = ph_mailbox_check_owner(mailboxes, mailbox->user, err);
     result = result == PH_OK ? ph_shares_get(mailboxes, access->user, &shares, err) : result;
     if (result == PH_OK) {
         const struct ph_share *share = ph_shares_find_id(shares, &mailbox->id);
@@ -208,7 +211,7 @@ int ph_rights_check_store(struct ph_mailboxes *mailboxes, const struct ph_access
 }
 
 /* Somebody else's, by what is shared with him who asks. */
-static int find_shared(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+static int find_shared(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                        struct ph_bytes name, unsigned rights, struct ph_mailbox_row *out_row,
                        bool *out_exists, struct ph_error *err)
 {
@@ -233,7 +236,7 @@ static int find_shared(struct ph_mailboxes *mailboxes, const struct ph_access *a
     return result;
 }
 
-int ph_rights_find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_rights_find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                    struct ph_bytes name, unsigned rights, struct ph_mailbox_row *out_row, bool *out_exists,
                    struct ph_error *err)
 {
@@ -242,7 +245,7 @@ int ph_rights_find(struct ph_mailboxes *mailboxes, const struct ph_access *acces
                : find_shared(mailboxes, access, user, name, rights, out_row, out_exists, err);
 }
 
-int ph_rights_find_now(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_rights_find_now(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                        struct ph_bytes name, unsigned rights, struct ph_mailbox_row *out_row,
                        bool *out_exists, struct ph_error *err)
 {
@@ -255,9 +258,10 @@ int ph_rights_find_now(struct ph_mailboxes *mailboxes, const struct ph_access *a
     }
     /* Through another node the name may have become another mailbox's, or nobody's, since the shares were read. */
     const struct ph_uuid shared = out_row->id;
+    const struct ph_bytes owner = ph_owner_address(mailboxes, user);
     result = ph_mailbox_find_now(mailboxes, user, name, out_row, out_exists, err);
     return result != PH_OK || ph_uuid_eq(&out_row->id, &shared)
                ? result
                : ph_fail(err, PH_ENOTFOUND, "mailbox %.*s of %.*s is no longer shared", (int)name.len,
-                         (const char *)name.ptr, (int)user.len, (const char *)user.ptr);
+                         (const char *)name.ptr, (int)owner.len, (const char *)owner.ptr);
 }

@@ -50,19 +50,19 @@ int ph_rights_of(struct ph_mailboxes *mailboxes, const struct ph_access *access,
 int ph_rights_check(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                     const struct ph_mailbox *mailbox, unsigned rights, struct ph_error *err) PH_MUST_USE;
 /* Finds USER's mailbox NAME (canonical, and the caller's to keep), as ph_mailbox_find does, and checks as above. */
-int ph_rights_find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_rights_find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                    struct ph_bytes name, unsigned rights, struct ph_mailbox_row *out_row, bool *out_exists,
                    struct ph_error *err) PH_MUST_USE;
 /* The same as ph_mailbox_find_now does. */
-int ph_rights_find_now(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_rights_find_now(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                        struct ph_bytes name, unsigned rights, struct ph_mailbox_row *out_row,
                        bool *out_exists, struct ph_error *err) PH_MUST_USE;
 /* What is nobody's business but USER's own and an administrator's. PH_EDENIED. */
-int ph_rights_check_owner(const struct ph_access *access, struct ph_bytes user,
+int ph_rights_check_owner(const struct ph_access *access, struct ph_id user,
                           struct ph_error *err) PH_MUST_USE;
-static inline bool ph_rights_are_owners(const struct ph_access *access, struct ph_bytes user)
+static inline bool ph_rights_are_owners(const struct ph_access *access, struct ph_id user)
 {
-    return access->is_administrator || (access->user.len > 0 && ph_bytes_eq(access->user, user));
+    return access->is_administrator || (ph_id_is_set(access->user) && ph_id_eq(access->user, user));
 }
 
 /* Those flags of FLAGS (enum ph_flag) that RIGHTS let somebody change; PH_FLAG_RECENT is the server's and stays. Keywords need
@@ -78,12 +78,14 @@ int ph_rights_check_store(struct ph_mailboxes *mailboxes, const struct ph_access
 /* ---- Lists, and how rights are written ---- */
 
 struct ph_acl_entry {
-    struct ph_bytes identifier;
+    struct ph_bytes identifier; /* for showing: it has the present address */
     unsigned rights;
+    struct ph_bytes stored; /* the same with the id (store/mailbox/acl.h) */
+    struct ph_id id;        /* of the user or group; not set for "anyone" */
 };
 
-/* What a list gives USER, who is not the owner. */
-unsigned ph_rights_by_acl(const struct ph_acl_entry *entries, size_t count, struct ph_bytes user);
+/* What a list gives USER, who is not the owner. It reads only `stored` and `rights`. */
+unsigned ph_rights_by_acl(const struct ph_acl_entry *entries, size_t count, struct ph_id user);
 
 /* Letters as in "lrswipkxtea". The obsolete c and d stand for kx and te (RFC 4314 section 2.1.1). False: another letter. */
 bool ph_rights_parse(struct ph_bytes letters, unsigned *out_rights);

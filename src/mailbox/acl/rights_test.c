@@ -101,11 +101,12 @@ static void a_list_gives_and_takes(void **state)
             unsigned at = (first + i) % IDENTIFIERS;
             rights[at] = pick(2) == 0 ? 0 : pick(PH_RIGHTS_ALL + 1);
             if (rights[at] != 0) {
-                entries[count++] = (struct ph_acl_entry){ph_bytes_str(identifiers[at]), rights[at]};
+                entries[count++] =
+                    (struct ph_acl_entry){.stored = ph_bytes_str(identifiers[at]), .rights = rights[at]};
             }
         }
         for (unsigned user = 0; user < 2; user++) {
-            assert_int_equal(ph_rights_by_acl(entries, count, ph_bytes_str(users[user])),
+            assert_int_equal(ph_rights_by_acl(entries, count, ph_id_stored(ph_bytes_str(users[user]))),
                              expected(rights, user));
         }
     }
@@ -115,13 +116,14 @@ static void everybody_has_other_names_in_james(void **state)
 {
     (void)state;
     const struct ph_acl_entry entries[] = {
-        {PH_BYTES("bob@example.org"), PH_RIGHT_LOOKUP | PH_RIGHT_WRITE | PH_RIGHT_EXPUNGE},
-        {PH_BYTES("anybody"), PH_RIGHT_READ},
-        {PH_BYTES("authenticated"), PH_RIGHT_SEEN},
-        {PH_BYTES("-anybody"), PH_RIGHT_WRITE},
-        {PH_BYTES("-authenticated"), PH_RIGHT_EXPUNGE},
+        {.stored = PH_BYTES("bob@example.org"),
+         .rights = PH_RIGHT_LOOKUP | PH_RIGHT_WRITE | PH_RIGHT_EXPUNGE},
+        {.stored = PH_BYTES("anybody"), .rights = PH_RIGHT_READ},
+        {.stored = PH_BYTES("authenticated"), .rights = PH_RIGHT_SEEN},
+        {.stored = PH_BYTES("-anybody"), .rights = PH_RIGHT_WRITE},
+        {.stored = PH_BYTES("-authenticated"), .rights = PH_RIGHT_EXPUNGE},
     };
-    assert_int_equal(ph_rights_by_acl(entries, 5, PH_BYTES("bob@example.org")),
+    assert_int_equal(ph_rights_by_acl(entries, 5, ph_id_stored(PH_BYTES("bob@example.org"))),
                      PH_RIGHT_LOOKUP | PH_RIGHT_READ | PH_RIGHT_SEEN);
 }
 

@@ -10,6 +10,7 @@
 
 #include "account/deputies.h"
 #include "account/domain_settings.h"
+#include "account/ids.h"
 #include "account/mapping/groups.h"
 #include "base/array.h"
 #include "base/cache.h"
@@ -18,13 +19,14 @@
 #include "base/problems.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/owner.h"
 #include "store/mailbox/acl.h"
 
 enum { SLOTS = 4096, CHUNK = 128 /* mailboxes that are read side by side */, ENOUGH = 1 };
 
 struct ph_shares {
     atomic_uint users;
-    char *user;
+    struct ph_id user; /* in the arena */
     uint64_t generation;
     uint64_t read_us;
     uint64_t settings_mark;   /* of the domains' isolation */
@@ -94,7 +96,6 @@ void ph_shares_unref(struct ph_shares **shares)
         ph_arena_fini(&one->arena);
         free(one->by_id);
         free(one->list);
-        free(one->user);
         free(one);
     }
 }
@@ -102,7 +103,7 @@ void ph_shares_unref(struct ph_shares **shares)
 static bool has_user(const void *item, const void *key)
 {
     const struct slot *slot = item;
-    return ph_bytes_eq(ph_bytes_str(slot->shares->user), *(const struct ph_bytes *)key);
+    return ph_id_eq(slot->shares->user, *(const struct ph_id *)key);
 }
 
 static uint64_t settings_mark_of(const struct ph_mailboxes *mailboxes)
@@ -110,14 +111,13 @@ static uint64_t settings_mark_of(const struct ph_mailboxes *mailboxes)
     return mailboxes->accounts == NULL ? 0 : ph_domain_settings_mark(mailboxes->accounts);
 }
 
-static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                                 uint64_t *out_generation)
+static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t *out_generation)
 {
     struct ph_shares_cache *cache = mailboxes->shares;
     uint64_t now_us = mailboxes->caps.sees_all_changes ? 0 : ph_mono_us(mailboxes->clock);
     const uint64_t groups_mark = ph_memberships_mark(mailboxes);
     pthread_mutex_lock(&cache->lock);
-    const struct slot *slot = ph_cache_get(&cache->slots, ph_hash_bytes(user), has_user, &user, now_us);
+    const struct slot *slot = ph_cache_get(&cache->slots, ph_hash_bytes(user.text), has_user, &user, now_us);
     struct ph_shares *found = slot == NULL ? NULL : slot->shares;
     bool is_good = found != NULL && found->generation == cache->generation &&
                    found->groups_mark == groups_mark && found->settings_mark == settings_mark_of(mailboxes) &&
@@ -132,11 +132,11 @@ static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes
 
 static void keep(struct ph_shares_cache *cache, struct ph_shares *shares)
 {
-    const struct ph_bytes user = ph_bytes_str(shares->user);
+    const struct ph_id user = shares->user;
     struct slot replaced;
     atomic_fetch_add(&shares->users, 1);
     pthread_mutex_lock(&cache->lock);
-    ph_cache_put(&cache->slots, ph_hash_bytes(user), has_user, &user, shares->read_us,
+    ph_cache_put(&cache->slots, ph_hash_bytes(user.text), has_user, &user, shares->read_us,
                  &(struct slot){.shares = shares}, &replaced);
     pthread_mutex_unlock(&cache->lock);
     release_slot(&replaced);
@@ -229,7 +229,7 @@ static int read_group_ids(struct ph_shares_reading *reading, struct ph_error *er
         reading->shares->lacks_groups |= !item->gives;
         if (item->gives) {
             const char *identifier =
-                ph_arena_printf(arena, PH_ACL_GROUP "%s", ph_arena_strdup(arena, item->group));
+                ph_arena_printf(arena, PH_ACL_GROUP "%s", ph_arena_strdup(arena, item->group.text));
             reads[count] = ph_store_acl_mailboxes_read(ph_bytes_str(identifier), params[count]);
             count++;
         }
@@ -266,16 +266,21 @@ static void add_deputy_entry(struct ph_shares_reading *reading)
     const struct ph_deputation *item = ph_deputation_find(reading->deputations, reading->row.user);
     if (item != NULL) {
         const struct ph_acl_entry entry = {
-            PH_BYTES("anyone"), ph_rights_of_row(ph_bytes_str(item->access.may_write ? "lrswite" : "lr"))};
+            .stored = PH_BYTES("anyone"),
+            .rights = ph_rights_of_row(ph_bytes_str(item->access.may_write ? "lrswite" : "lr"))};
         ph_array_push(&reading->entries, entry);
     }
 }
 
-/* Reports whether isolation keeps the user or group NAME from the mailbox that is being read. */
-static bool is_kept_out(const struct ph_shares_reading *reading, struct ph_bytes name)
+/* Reports whether the user or group WHO is kept from the mailbox that is being read, by isolation or because an id has ended. */
+static bool is_kept_out(const struct ph_shares_reading *reading, struct ph_id who)
 {
-    struct ph_accounts *accounts = reading->mailboxes->accounts;
-    return accounts != NULL && ph_domains_are_apart(accounts, reading->row.user, name);
+    const struct ph_mailboxes *mailboxes = reading->mailboxes;
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    return mailboxes->accounts != NULL &&
+           (!ph_id_is_current(states, who) || !ph_id_is_current(states, reading->row.user) ||
+            ph_domains_are_apart(mailboxes->accounts, ph_id_address(states, reading->row.user),
+                                 ph_id_address(states, who)));
 }
 
 /* Returns an identifier that applies to the user in the same way as IDENTIFIER, but names no group. */
@@ -287,8 +292,8 @@ static struct ph_bytes without_group(const struct ph_shares_reading *reading, st
     }
     const bool is_negative = identifier.ptr[0] == '-';
     for (const struct ph_membership *item = reading->groups; item != NULL; item = item->next) {
-        if (ph_bytes_eq(item->group, group) &&
-            (is_negative ? item->takes : item->gives && !is_kept_out(reading, group))) {
+        if (ph_id_eq(item->group, ph_id_stored(group)) &&
+            (is_negative ? item->takes : item->gives && !is_kept_out(reading, item->group))) {
             return ph_bytes_str(is_negative ? "-anyone" : "anyone");
         }
     }
@@ -299,8 +304,8 @@ static int add_entry(const struct ph_acl_row *row, void *ctx)
 {
     struct ph_shares_reading *reading = ctx;
     const struct ph_acl_entry entry = {
-        ph_arena_bytes(&reading->arena, without_group(reading, row->identifier)),
-        ph_rights_of_row(row->rights)};
+        .stored = ph_arena_bytes(&reading->arena, without_group(reading, row->identifier)),
+        .rights = ph_rights_of_row(row->rights)};
     ph_array_push(&reading->entries, entry);
     return 0;
 }
@@ -310,7 +315,7 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
 {
     struct ph_shares_reading *reading = ctx;
     struct ph_shares *shares = reading->shares;
-    struct ph_bytes user = ph_bytes_str(shares->user);
+    struct ph_id user = shares->user;
     if (index % 2 == 0) {
         reading->row = (struct ph_mailbox_row){.id = reading->chunk[index / 2]};
         int result = ph_store_mailbox_by_id_take(rows, &shares->arena, &reading->row, err);
@@ -323,7 +328,7 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     unsigned rights = ph_rights_by_acl(reading->entries.items, reading->entries.count, user);
     const struct ph_mailbox_row *row = &reading->row;
     rights &= (rights & PH_RIGHTS_TO_KNOW) != 0 ? (unsigned)PH_RIGHTS_ALL : (unsigned)PH_RIGHT_POST;
-    if (result == PH_OK && row->name.len > 0 && rights != 0 && !ph_bytes_eq(row->user, user) &&
+    if (result == PH_OK && row->name.len > 0 && rights != 0 && !ph_id_eq(row->user, user) &&
         !is_kept_out(reading, user)) {
         shares->list[shares->count++] =
             (struct ph_share){{row->id, row->user, row->name, row->uid_validity}, rights};
@@ -362,7 +367,7 @@ static int by_name(const void *a, const void *b)
 {
     const struct ph_mailbox *left = &((const struct ph_share *)a)->mailbox;
     const struct ph_mailbox *right = &((const struct ph_share *)b)->mailbox;
-    int order = compare_texts(left->user, right->user);
+    int order = compare_texts(left->user.text, right->user.text);
     return order != 0 ? order : compare_texts(left->name, right->name);
 }
 
@@ -382,7 +387,7 @@ static void sort(struct ph_shares *shares)
     qsort(shares->by_id, shares->count, sizeof shares->by_id[0], by_id);
 }
 
-const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struct ph_bytes owner,
+const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struct ph_id owner,
                                            struct ph_bytes name)
 {
     const struct ph_share wanted = {.mailbox = {.user = owner, .name = name}};
@@ -409,29 +414,29 @@ int ph_shares_check_complete(const struct ph_shares *shares, struct ph_error *er
 }
 
 /* USER's; GENERATION is from before anything is read. */
-static struct ph_shares_reading *new_reading(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+static struct ph_shares_reading *new_reading(struct ph_mailboxes *mailboxes, struct ph_id user,
                                              uint64_t generation,
                                              struct ph_db_read out_reads[PH_SHARES_READS])
 {
     struct ph_shares *shares = ph_zalloc(sizeof *shares);
     struct ph_shares_reading *reading = ph_zalloc(sizeof *reading);
     atomic_init(&shares->users, 1);
-    shares->user = ph_bytes_dup(user);
     shares->generation = generation;
     ph_arena_init(&shares->arena, 1024);
+    shares->user = ph_id_copy(&shares->arena, user);
     reading->mailboxes = mailboxes;
     reading->shares = shares;
     reading->own.max = PH_SHARES_MAX;
     reading->anyone.max = PH_SHARES_ANYONE_MAX;
     ph_arena_init(&reading->arena, 0);
     ph_arena_init(&reading->groups_arena, 0);
-    out_reads[0] = ph_store_acl_mailboxes_read(ph_bytes_str(shares->user), reading->params[0]);
+    out_reads[0] = ph_store_acl_mailboxes_read(shares->user.text, reading->params[0]);
     out_reads[1] = ph_store_acl_mailboxes_read(PH_BYTES("anyone"), reading->params[1]);
     return reading;
 }
 
 /* Starts a reading for the cache. Its age counts from after the lookups, which may wait for the directory. */
-static struct ph_shares_reading *new_member_reading(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+static struct ph_shares_reading *new_member_reading(struct ph_mailboxes *mailboxes, struct ph_id user,
                                                     uint64_t generation,
                                                     struct ph_db_read out_reads[PH_SHARES_READS])
 {
@@ -439,7 +444,7 @@ static struct ph_shares_reading *new_member_reading(struct ph_mailboxes *mailbox
     struct ph_shares *shares = reading->shares;
     shares->settings_mark = settings_mark_of(mailboxes);
     shares->groups_mark = ph_memberships_mark(mailboxes);
-    if (shares->groups_mark != 0 && user.len > 0) {
+    if (shares->groups_mark != 0 && ph_id_is_set(user)) {
         reading->groups = ph_memberships_read(mailboxes, user, &reading->groups_arena);
         reading->deputations = ph_deputations_of(mailboxes->accounts, user, &reading->groups_arena);
         shares->groups_until_us = ph_mono_us(mailboxes->clock) +
@@ -466,8 +471,9 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
             sort(shares);
         }
         keep(reading->mailboxes->shares, shares);
-        if (shares->user[0] != '\0') {
-            report_budget(reading->mailboxes->log, shares->user, &reading->own);
+        if (ph_id_is_set(shares->user)) {
+            const struct ph_bytes address = ph_owner_address(reading->mailboxes, shares->user);
+            report_budget(reading->mailboxes->log, ph_arena_strdup(&reading->arena, address), &reading->own);
             report_budget(reading->mailboxes->log, "anyone", &reading->anyone);
         }
     }
@@ -481,12 +487,12 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
     return result;
 }
 
-struct ph_shares_reading *ph_shares_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+struct ph_shares_reading *ph_shares_begin(struct ph_mailboxes *mailboxes, struct ph_id user,
                                           struct ph_db_read out_reads[PH_SHARES_READS])
 {
     uint64_t generation;
     struct ph_shares *known = look_up(mailboxes, user, &generation);
-    if (known != NULL || user.len == 0) {
+    if (known != NULL || !ph_id_is_set(user)) {
         ph_shares_unref(&known);
         return NULL;
     }
@@ -509,7 +515,7 @@ static int take_ids(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     return ph_shares_take(ctx, rows, index, err);
 }
 
-int ph_shares_get(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_shares **out_shares,
+int ph_shares_get(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_shares **out_shares,
                   struct ph_error *err)
 {
     uint64_t generation;
@@ -519,7 +525,7 @@ int ph_shares_get(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct p
         return PH_OK;
     }
     struct ph_shares_reading *reading = new_member_reading(mailboxes, user, generation, reads);
-    int result = user.len == 0
+    int result = !ph_id_is_set(user)
                      ? PH_OK
                      : ph_db_query_each(mailboxes->db, reads, PH_SHARES_READS, NULL, take_ids, reading, err);
     return end_reading(reading, result, out_shares, err);

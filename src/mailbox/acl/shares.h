@@ -34,7 +34,7 @@ void ph_shares_cache_free(struct ph_shares_cache **cache);
 void ph_shares_forget(struct ph_mailboxes *mailboxes);
 
 /* To be given back. USER may be nobody, with whom nothing is shared. */
-int ph_shares_get(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_shares **out_shares,
+int ph_shares_get(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_shares **out_shares,
                   struct ph_error *err) PH_MUST_USE;
 void ph_shares_unref(struct ph_shares **shares);
 
@@ -42,7 +42,7 @@ void ph_shares_unref(struct ph_shares **shares);
  * the rows, each with its index. NULL: there is nothing to read. */
 enum { PH_SHARES_READS = 2 };
 struct ph_shares_reading;
-struct ph_shares_reading *ph_shares_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+struct ph_shares_reading *ph_shares_begin(struct ph_mailboxes *mailboxes, struct ph_id user,
                                           struct ph_db_read out_reads[PH_SHARES_READS]);
 int ph_shares_take(struct ph_shares_reading *reading, struct ph_rows *rows, size_t index,
                    struct ph_error *err) PH_MUST_USE;
@@ -50,13 +50,13 @@ int ph_shares_take(struct ph_shares_reading *reading, struct ph_rows *rows, size
 int ph_shares_end(struct ph_shares_reading **reading, int result, struct ph_error *err) PH_MUST_USE;
 /* NULL: not shared. The pointer lives as long as SHARES. */
 const struct ph_share *ph_shares_find_id(const struct ph_shares *shares, const struct ph_uuid *mailbox);
-const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struct ph_bytes owner,
+const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struct ph_id owner,
                                            struct ph_bytes name);
 
 /* Returns PH_EUNAVAILABLE if a share may be missing because the members of a group could not be read. */
 int ph_shares_check_complete(const struct ph_shares *shares, struct ph_error *err) PH_MUST_USE;
 
-/* Calls EACH for every mailbox that others let ACCESS's user look up, by owner and name; stops with its result where that is not
+/* Calls EACH for every mailbox that others let ACCESS's user look up, by the owner's id and the name; stops with its result where that is not
  * 0. */
 int ph_mailbox_list_shared(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                            int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,

@@ -87,7 +87,7 @@ static bool settle_row(const struct ph_change_row *row, void *ctx)
     return true;
 }
 
-int ph_change_log_settle(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_error *err)
+int ph_change_log_settle(struct ph_mailboxes *mailboxes, struct ph_id owner, struct ph_error *err)
 {
     struct ph_change_log *log = mailboxes->change_log;
     if (!ph_change_log_is_written(mailboxes)) {

@@ -38,21 +38,15 @@ static int perform(struct ph_retry *retry, struct ph_error *err)
 {
     const struct ph_change_followup *followup = (struct ph_change_followup *)retry;
     struct ph_change_log *log = followup->log;
-    bool is_needed = followup->kind != PH_FOLLOWUP_OWNER;
+    bool is_needed = true;
     if (followup->kind == PH_FOLLOWUP_SLOW) {
         PH_TRY(check_buried(log, followup, &is_needed, err));
     } else if (followup->kind == PH_FOLLOWUP_REPLICATION) {
         PH_TRY(ph_changes_catch_up(log->mailboxes->db, followup->changes, followup->count, err));
     }
-    /* The user may have been renamed while the plan was running. */
-    struct ph_uuid account = followup->account;
-    PH_TRY(followup->count == 0 || followup->changes[0].kind == PH_CHANGE_RESET
-               ? PH_OK
-               : ph_change_log_read_account(log, &followup->changes[0].mailbox, &account, err));
-    return is_needed || !ph_uuid_eq(&account, &followup->account)
-               ? ph_change_log_write(log, &account, followup->changes, followup->count,
-                                     followup->kind == PH_FOLLOWUP_UNKNOWN, err)
-               : PH_OK;
+    return is_needed ? ph_change_log_write(log, &followup->account, followup->changes, followup->count,
+                                           followup->kind == PH_FOLLOWUP_UNKNOWN, err)
+                     : PH_OK;
 }
 
 void ph_change_followup_add(struct ph_change_log *log, enum ph_change_followup_kind kind,
@@ -70,8 +64,7 @@ void ph_change_followup_add(struct ph_change_log *log, enum ph_change_followup_k
         followup->changes[i] = changes[i];
         followup->changes[i].is_repeat = true;
     }
-    ph_retries_add(log->followups, &followup->retry,
-                   kind == PH_FOLLOWUP_SLOW || kind == PH_FOLLOWUP_OWNER ? 0 : DELAY_MS);
+    ph_retries_add(log->followups, &followup->retry, kind == PH_FOLLOWUP_SLOW ? 0 : DELAY_MS);
 }
 
 static void count_dropped(const struct ph_retry *retry, const struct ph_error *cause)

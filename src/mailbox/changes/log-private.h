@@ -40,7 +40,6 @@ struct ph_change_log {
     pthread_mutex_t lock;          /* of the members below */
     struct ph_cache owners;
     uint64_t owners_generation;
-    uint64_t owners_unsure_until_us; /* monotonic */
     uint32_t lanes[PH_CHANGE_LANES_MAX];
     size_t lane_count;
 };
@@ -48,15 +47,10 @@ struct ph_change_log {
 /* ---- log.c ---- */
 
 /* Returns the partition key of OWNER's log. It is the usual id of their INBOX, so that a delivery writes both in one batch. */
-struct ph_uuid ph_change_log_account(struct ph_bytes owner);
+struct ph_uuid ph_change_log_account(struct ph_id owner);
 /* Finds the account that MAILBOX belongs to. PH_ENOTFOUND: it is hidden, and has no log. */
 int ph_change_log_find_account(struct ph_change_log *log, const struct ph_uuid *mailbox,
                                struct ph_uuid *out_account, struct ph_error *err) PH_MUST_USE;
-/* The same from the store, not from the cache. Leaves *ACCOUNT unchanged if MAILBOX is hidden or gone. */
-int ph_change_log_read_account(struct ph_change_log *log, const struct ph_uuid *mailbox,
-                               struct ph_uuid *account, struct ph_error *err) PH_MUST_USE;
-/* Reports whether a plan that ends now may have been built before this process learned of a renamed user. Does not block. */
-bool ph_change_log_may_have_old_owner(struct ph_change_log *log);
 /* Reads what decides the state of the messages of COUNT CHANGES from every datacenter, which copies it to this one. */
 int ph_changes_catch_up(struct ph_db *db, const struct ph_change *changes, size_t count,
                         struct ph_error *err) PH_MUST_USE;
@@ -79,7 +73,6 @@ const struct ph_change *ph_change_log_planned(const struct ph_plan *plan, size_t
 
 enum ph_change_followup_kind {
     PH_FOLLOWUP_SLOW,       /* now, if the entry is no longer among the newest */
-    PH_FOLLOWUP_OWNER,      /* now, if the mailbox has another owner */
     PH_FOLLOWUP_UNKNOWN,    /* in a minute, when a write that timed out has been applied or dropped */
     PH_FOLLOWUP_REPLICATION /* as soon as the messages can be read from every datacenter */
 };

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "account/account_state.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/cluster.h"
@@ -41,16 +40,15 @@ static bool is_owner_of(const void *entry, const void *mailbox)
     return ph_uuid_eq(&((const struct owner *)entry)->mailbox, mailbox);
 }
 
-struct ph_uuid ph_change_log_account(struct ph_bytes owner)
+struct ph_uuid ph_change_log_account(struct ph_id owner)
 {
-    return ph_uuid_from_name(PH_BYTES("#private"), owner, PH_BYTES("INBOX"));
+    return ph_uuid_from_name(PH_BYTES("#private"), owner.text, PH_BYTES("INBOX"));
 }
 
-static struct owner cache_owner(struct ph_change_log *log, const struct ph_uuid *mailbox,
-                                struct ph_bytes name)
+static struct owner cache_owner(struct ph_change_log *log, const struct ph_uuid *mailbox, struct ph_id user)
 {
     struct owner owner = {
-        .mailbox = *mailbox, .account = ph_change_log_account(name), .is_hidden = ph_hidden_is(name)};
+        .mailbox = *mailbox, .account = ph_change_log_account(user), .is_hidden = ph_hidden_is(user)};
     const uint64_t now_us = ph_mono_us(log->mailboxes->clock);
     pthread_mutex_lock(&log->lock);
     owner.generation = log->owners_generation;
@@ -60,9 +58,10 @@ static struct owner cache_owner(struct ph_change_log *log, const struct ph_uuid 
 }
 
 void ph_change_log_note_owner(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                              struct ph_bytes owner)
+                              struct ph_id owner)
 {
-    if (mailboxes->change_log != NULL && owner.len > 0) { /* the indexer opens a mailbox by its id alone */
+    if (mailboxes->change_log != NULL &&
+        ph_id_is_set(owner)) { /* the indexer opens a mailbox by its id alone */
         (void)cache_owner(mailboxes->change_log, mailbox, owner);
     }
 }
@@ -73,19 +72,8 @@ void ph_change_log_forget_owners(struct ph_mailboxes *mailboxes)
     if (log != NULL) {
         pthread_mutex_lock(&log->lock);
         log->owners_generation++;
-        log->owners_unsure_until_us = ph_mono_us(mailboxes->clock) + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000));
         pthread_mutex_unlock(&log->lock);
     }
-}
-
-bool ph_change_log_may_have_old_owner(struct ph_change_log *log)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(log->mailboxes);
-    const bool is_stale = states != NULL && !ph_account_states_are_fresh(states);
-    pthread_mutex_lock(&log->lock);
-    const bool is_unsure = ph_mono_us(log->mailboxes->clock) < log->owners_unsure_until_us;
-    pthread_mutex_unlock(&log->lock);
-    return is_stale || is_unsure;
 }
 
 /* Leaves *OWNER unchanged if MAILBOX has no row, as when the caller's plan is about to create it. */
@@ -100,16 +88,6 @@ static int read_owner(struct ph_change_log *log, const struct ph_uuid *mailbox, 
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-int ph_change_log_read_account(struct ph_change_log *log, const struct ph_uuid *mailbox,
-                               struct ph_uuid *account, struct ph_error *err)
-{
-    PH_LOCAL_ARENA(arena);
-    struct owner owner = {.account = *account};
-    PH_TRY(read_owner(log, mailbox, &arena, &owner, err));
-    *account = owner.is_hidden ? *account : owner.account;
-    return PH_OK;
-}
-
 int ph_change_log_find_account(struct ph_change_log *log, const struct ph_uuid *mailbox,
                                struct ph_uuid *out_account, struct ph_error *err)
 {
@@ -118,7 +96,7 @@ int ph_change_log_find_account(struct ph_change_log *log, const struct ph_uuid *
     pthread_mutex_lock(&log->lock);
     const struct owner *cached =
         ph_cache_get(&log->owners, ph_hash_uuid(mailbox), is_owner_of, mailbox, now_us);
-    /* The id of an INBOX is the key of its log, unless the name has had another holder. */
+    /* The id of an INBOX is the key of its log, unless it derives from a seed (account/ids.h). */
     struct owner owner = cached == NULL ? (struct owner){.account = *mailbox} : *cached;
     const bool is_current = cached != NULL && owner.generation == log->owners_generation;
     pthread_mutex_unlock(&log->lock);

@@ -22,17 +22,17 @@
 bool ph_change_log_is_trusted(const struct ph_mailboxes *mailboxes);
 
 /* Reads the current position: one statement of at most 32 rows for each datacenter. Waits for changes that are in flight. */
-int ph_change_log_position(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_position(struct ph_mailboxes *mailboxes, struct ph_id owner,
                            struct ph_change_position *out_position, struct ph_error *err) PH_MUST_USE;
 
 /* The same for a caller that then reads all messages instead of the log. Like ph_change_log_read, it settles the changes whose
  * writer was killed (mailbox/message/unfinished.h), as far as they are among the newest entries. */
-int ph_change_log_start(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_start(struct ph_mailboxes *mailboxes, struct ph_id owner,
                         struct ph_change_position *out_position, struct ph_error *err) PH_MUST_USE;
 
 /* Reads a number that changes when a message is added to one of OWNER's mailboxes. It changes before the message is visible, so
  * read the position next. */
-int ph_change_log_last_added(struct ph_mailboxes *mailboxes, struct ph_bytes owner, uint64_t *out_mark,
+int ph_change_log_last_added(struct ph_mailboxes *mailboxes, struct ph_id owner, uint64_t *out_mark,
                              struct ph_error *err) PH_MUST_USE;
 
 struct ph_change_page {
@@ -45,19 +45,18 @@ struct ph_change_page {
 
 /* Reads the changes after SINCE, for up to MESSAGES_MAX different messages. PH_ELIMIT: SINCE is too old, belongs to another account,
  * or the log cannot describe what happened since. The caller checks rights. */
-int ph_change_log_read(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_read(struct ph_mailboxes *mailboxes, struct ph_id owner,
                        const struct ph_change_position *since, size_t messages_max, struct ph_arena *arena,
                        struct ph_change_page *out_page, struct ph_error *err) PH_MUST_USE;
 
 /* Reads the newest changes of other datacenters that POSITION already covers, into `changes` and `count` of *OUT_PAGE. A caller that
  * has listed a mailbox applies them, because an entry can be replicated before the listing row of its message. */
-int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_id owner,
                                const struct ph_change_position *position, struct ph_arena *arena,
                                struct ph_change_page *out_page, struct ph_error *err) PH_MUST_USE;
 
 /* Makes all earlier positions of OWNER unusable. For changes that bypass the log, such as a mailbox that appears with messages. */
-int ph_change_log_reset(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
-                        struct ph_error *err) PH_MUST_USE;
+int ph_change_log_reset(struct ph_mailboxes *mailboxes, struct ph_id owner, struct ph_error *err) PH_MUST_USE;
 
 /* ---- For the mailbox layer. These do nothing on a store without the log ---- */
 
@@ -67,15 +66,15 @@ bool ph_change_log_is_written(const struct ph_mailboxes *mailboxes);
 /* Logs CHANGE with PLAN. Reads the mailbox's row if its owner is not cached, and makes PLAN fail if that read fails. */
 void ph_change_log_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const struct ph_change *change);
 /* Completes the interrupted changes in OWNER's log, which no reader finds once it is removed. Reads the whole log. */
-int ph_change_log_settle(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_settle(struct ph_mailboxes *mailboxes, struct ph_id owner,
                          struct ph_error *err) PH_MUST_USE;
 /* Adds the removal of OWNER's log to PLAN. */
-void ph_change_log_remove(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_plan *plan);
+void ph_change_log_remove(struct ph_mailboxes *mailboxes, struct ph_id owner, struct ph_plan *plan);
 
 /* Caches the owner of MAILBOX for ph_change_log_add. Does not block. */
 void ph_change_log_note_owner(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                              struct ph_bytes owner);
-/* Invalidates that cache, after a user was renamed. Does not block. */
+                              struct ph_id owner);
+/* Invalidates that cache, after a mailbox was given to another user. Does not block. */
 void ph_change_log_forget_owners(struct ph_mailboxes *mailboxes);
 
 /* Sets mailboxes->change_log and starts its thread. */

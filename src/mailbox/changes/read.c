@@ -274,7 +274,7 @@ static int read_lanes(struct reading *reading, struct ph_error *err)
     return PH_OK;
 }
 
-int ph_change_log_read(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_read(struct ph_mailboxes *mailboxes, struct ph_id owner,
                        const struct ph_change_position *since, size_t messages_max, struct ph_arena *arena,
                        struct ph_change_page *out_page, struct ph_error *err)
 {

@@ -248,7 +248,7 @@ static int read_covered_lane(struct ph_change_log *log, const struct ph_uuid *ac
                                      covered, err);
 }
 
-int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_id owner,
                                const struct ph_change_position *position, struct ph_arena *arena,
                                struct ph_change_page *out_page, struct ph_error *err)
 {

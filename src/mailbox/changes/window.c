@@ -94,7 +94,7 @@ static struct ph_change_window *new_windows(struct ph_change_log *log, size_t *o
     return windows;
 }
 
-static int read_position(struct ph_mailboxes *mailboxes, struct ph_bytes owner, bool settles,
+static int read_position(struct ph_mailboxes *mailboxes, struct ph_id owner, bool settles,
                          struct ph_change_position *out_position, struct ph_error *err)
 {
     struct ph_change_log *log = mailboxes->change_log;
@@ -132,19 +132,19 @@ static int read_position(struct ph_mailboxes *mailboxes, struct ph_bytes owner, 
     return result;
 }
 
-int ph_change_log_position(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_position(struct ph_mailboxes *mailboxes, struct ph_id owner,
                            struct ph_change_position *out_position, struct ph_error *err)
 {
     return read_position(mailboxes, owner, false, out_position, err);
 }
 
-int ph_change_log_start(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
+int ph_change_log_start(struct ph_mailboxes *mailboxes, struct ph_id owner,
                         struct ph_change_position *out_position, struct ph_error *err)
 {
     return read_position(mailboxes, owner, true, out_position, err);
 }
 
-int ph_change_log_last_added(struct ph_mailboxes *mailboxes, struct ph_bytes owner, uint64_t *out_mark,
+int ph_change_log_last_added(struct ph_mailboxes *mailboxes, struct ph_id owner, uint64_t *out_mark,
                              struct ph_error *err)
 {
     const struct ph_uuid account = ph_change_log_account(owner);

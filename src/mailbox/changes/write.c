@@ -90,9 +90,6 @@ static void finish(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     if (is_slow || (result == PH_EUNKNOWN_OUTCOME && !entry->is_alone)) {
         ph_change_followup_add(log, is_slow ? PH_FOLLOWUP_SLOW : PH_FOLLOWUP_UNKNOWN, &entry->account,
                                entry->time_us, entry->changes, entry->count);
-    } else if (result == PH_OK && !entry->is_alone && ph_change_log_may_have_old_owner(log)) {
-        ph_change_followup_add(log, PH_FOLLOWUP_OWNER, &entry->account, entry->time_us, entry->changes,
-                               entry->count);
     }
 }
 
@@ -170,7 +167,7 @@ int ph_change_log_write(struct ph_change_log *log, const struct ph_uuid *account
     return ph_db_apply(log->mailboxes->db, &plan, err);
 }
 
-int ph_change_log_reset(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_error *err)
+int ph_change_log_reset(struct ph_mailboxes *mailboxes, struct ph_id owner, struct ph_error *err)
 {
     if (!ph_change_log_is_written(mailboxes)) {
         return PH_OK;
@@ -180,7 +177,7 @@ int ph_change_log_reset(struct ph_mailboxes *mailboxes, struct ph_bytes owner, s
                                1, false, err);
 }
 
-void ph_change_log_remove(struct ph_mailboxes *mailboxes, struct ph_bytes owner, struct ph_plan *plan)
+void ph_change_log_remove(struct ph_mailboxes *mailboxes, struct ph_id owner, struct ph_plan *plan)
 {
     if (ph_change_log_is_written(mailboxes)) {
         const struct ph_uuid account = ph_change_log_account(owner);

@@ -5,6 +5,7 @@
 #ifndef PH_MAILBOX_CLUSTER_BACKEND_H
 #define PH_MAILBOX_CLUSTER_BACKEND_H
 
+#include "base/id.h"
 #include "mailbox/cluster/floor.h"
 #include "mailbox/view/views-private.h"
 
@@ -98,7 +99,7 @@ int ph_cluster_empty_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mai
                              struct ph_error *err) PH_MUST_USE;
 int ph_cluster_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                               struct ph_error *err) PH_MUST_USE;
-int ph_cluster_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+int ph_cluster_read_usage(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_usage *out_usage,
                           struct ph_error *err) PH_MUST_USE;
 int ph_cluster_expunge_selected(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                                 const struct ph_news_item *items, size_t count, bool only_marked,

@@ -84,11 +84,11 @@ static int take_back_orphans(struct ph_copying *c, bool is_move, struct ph_plan 
     struct ph_message_state *now = ph_arena_alloc(&c->arena, (c->count + 1) * sizeof *now);
     int result =
         ph_store_message_state_get(c->mailboxes->db, &c->from->id, c->ids, c->count, &c->arena, now, err);
-    struct ph_holding holding = {0};
+    bool is_held = false;
     if (result == PH_OK && ph_hidden_is(c->to->user)) {
-        result = ph_removal_find_hold(c->mailboxes, c->to, &c->arena, &holding, err);
+        result = ph_removal_find_hold(c->mailboxes, c->to, &is_held, err);
     }
-    const bool is_needed = holding.is_held || ph_store_deletions_are_revealed(&c->from->id);
+    const bool is_needed = is_held || ph_store_deletions_are_revealed(&c->from->id);
     size_t kept = 0;
     size_t next = 0;
     for (size_t i = 0; result == PH_OK && i < c->count && next < c->done_count; i++) {

@@ -76,7 +76,7 @@ static int build_plan(struct ph_transfer *transfer, size_t index, const struct p
 {
     struct ph_mailboxes *mailboxes = transfer->mailboxes;
     const struct ph_message_kept kept = ph_rights_kept(transfer->to_rights, &source->kept);
-    const bool needs_quota = !transfer->is_move || !ph_bytes_eq(transfer->from->user, transfer->to->user);
+    const bool needs_quota = !transfer->is_move || !ph_id_eq(transfer->from->user, transfer->to->user);
     struct ph_message_row row = source->row;
     PH_LOCAL(ph_spool_fini) struct ph_spool spool;
     ph_spool_init(&spool, mailboxes->spool_directory, GROUP_BYTES_MAX, UINT64_MAX);

@@ -275,7 +275,8 @@ static struct ph_uuid deliver_old(struct ph_test_nodes *f, uint64_t age_us, bool
     old = message;
     old.message_id = ph_uuid_first_of_us(ph_real_us(&ph_clock_system) - age_us);
     assert_int_equal(ph_mailbox_append(f->mail.mailboxes, &ph_test_mail_administrator,
-                                       PH_BYTES(PH_TEST_NODES_USER), PH_BYTES("INBOX"), &old, &plan, &f->err),
+                                       ph_id_stored(PH_BYTES(PH_TEST_NODES_USER)), PH_BYTES("INBOX"), &old,
+                                       &plan, &f->err),
                      PH_OK);
     if (is_expired) {
         ph_plan_expire(&plan, ph_real_us(&ph_clock_system) - 1);

@@ -91,7 +91,7 @@ static int sum(struct summing *summing, struct ph_error *err)
     return result;
 }
 
-int ph_cluster_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+int ph_cluster_read_usage(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_usage *out_usage,
                           struct ph_error *err)
 {
     struct summing summing = {.mailboxes = mailboxes};

@@ -273,7 +273,7 @@ static int read_mark(const struct reading *r, const struct ph_uuid *id, uint64_t
 {
     struct ph_arena *arena = &r->round->arena;
     struct ph_bytes value = {0};
-    const int result = ph_record_get(r->round->mailboxes->db, PH_RECORD_UNLISTED, PH_BYTES(""),
+    const int result = ph_record_get(r->round->mailboxes->db, PH_RECORD_UNLISTED, PH_NO_ID,
                                      ph_reconcile_mark_key(r->mailbox, id, arena), arena, &value, err);
     if (!ph_bytes_to_u64(value, out_marked_us)) {
         *out_marked_us = 0;
@@ -281,8 +281,8 @@ static int read_mark(const struct reading *r, const struct ph_uuid *id, uint64_t
     return result;
 }
 
-/* A mailbox can come back with its id. An INBOX does so even without its own row: it is deleted before a name gets a new holder, and
- * the mail that is written after that is theirs. */
+/* A mailbox can come back with its id. An INBOX does so even without its own row: if the id of a removed account stays
+ * in use, the mail that is written after the removal is its holder's. */
 static int find_deleted_mailbox(const struct reading *r, struct ph_reconcile_row *row, struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = r->round->mailboxes;

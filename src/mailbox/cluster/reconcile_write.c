@@ -45,7 +45,7 @@ static void mark(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, 
     const char *time = ph_arena_printf(plan->arena, "%" PRIu64, ph_db_message_time_us(mailboxes->db));
     const struct ph_record_entry entry = {ph_reconcile_mark_key(mailbox, id, plan->arena),
                                           ph_bytes_str(time)};
-    ph_record_put_expiring(mailboxes->db, plan, PH_RECORD_UNLISTED, PH_BYTES(""), &entry, MARK_SECONDS);
+    ph_record_put_expiring(mailboxes->db, plan, PH_RECORD_UNLISTED, PH_NO_ID, &entry, MARK_SECONDS);
 }
 
 void ph_reconcile_mark_deleted(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,

@@ -83,7 +83,7 @@ static void save(struct ph_count_snapshot *snapshot)
 }
 
 /* The stored groups are the owner's. Other users see only some mailboxes, so their unread threads are counted from the pages. */
-static int read_stored(struct ph_mailboxes *mailboxes, struct ph_bytes owner, bool is_owner,
+static int read_stored(struct ph_mailboxes *mailboxes, struct ph_id owner, bool is_owner,
                        const struct ph_mailbox *list, size_t count, const bool *is_trash,
                        struct ph_mailbox_counts *out_counts, struct ph_error *err)
 {
@@ -134,7 +134,7 @@ static int read_all_messages(struct ph_mailboxes *mailboxes, const struct ph_mai
 
 /* ---- Entry points ---- */
 
-int ph_counts_read(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes owner,
+int ph_counts_read(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id owner,
                    const struct ph_mailbox *list, size_t count, const bool *is_trash,
                    struct ph_mailbox_counts *out_counts, struct ph_error *err)
 {
@@ -150,13 +150,13 @@ int ph_counts_read(struct ph_mailboxes *mailboxes, const struct ph_access *acces
         return ph_count_residents_read(mailboxes->counts->residents, access->user, owner, list, count,
                                        is_trash, out_counts, err);
     }
-    result = ph_counts_are_stored(mailboxes) ? read_stored(mailboxes, owner, ph_bytes_eq(access->user, owner),
+    result = ph_counts_are_stored(mailboxes) ? read_stored(mailboxes, owner, ph_id_eq(access->user, owner),
                                                            list, count, is_trash, out_counts, err)
                                              : PH_COUNT_NEEDS_BUILD;
     return result > PH_OK ? read_all_messages(mailboxes, list, count, is_trash, out_counts, err) : result;
 }
 
-int ph_counts_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+int ph_counts_usage(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_usage *out_usage,
                     bool *out_is_unknown, struct ph_error *err)
 {
     const bool may_be_unknown = out_is_unknown != NULL;
@@ -197,7 +197,7 @@ int ph_counts_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct
     return result;
 }
 
-void ph_counts_prepare(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+void ph_counts_prepare(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     struct ph_error logged = {0};
     int result = ph_counts_are_stored(mailboxes)
@@ -206,14 +206,14 @@ void ph_counts_prepare(struct ph_mailboxes *mailboxes, struct ph_bytes user)
     (void)result; /* the first reader resumes the count */
 }
 
-int ph_counts_rebuild(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+int ph_counts_rebuild(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     return ph_counts_are_stored(mailboxes)
                ? ph_recounts_run(mailboxes->counts->recounts, user, true, PH_RECOUNT_UNTIL_DONE, err)
                : PH_OK;
 }
 
-int ph_counts_repair(struct ph_mailboxes *mailboxes, struct ph_bytes user, uint64_t *out_messages,
+int ph_counts_repair(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t *out_messages,
                      struct ph_error *err)
 {
     struct ph_count_snapshot snapshot;
@@ -228,7 +228,7 @@ int ph_counts_repair(struct ph_mailboxes *mailboxes, struct ph_bytes user, uint6
     return result == PH_OK ? ph_counts_rebuild(mailboxes, user, err) : result;
 }
 
-void ph_counts_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan)
+void ph_counts_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan)
 {
     if (ph_counts_are_stored(mailboxes)) {
         const struct ph_uuid account = ph_store_count_account(user);

@@ -15,6 +15,7 @@
 #include "mailbox/test_nodes.h"
 #include "store/cluster/count_page.h"
 
+#define ID(text) ph_id_stored(ph_bytes_str(text))
 #define ALICE PH_TEST_NODES_USER
 #define FIRST "Subject: tea\r\nMessage-ID: <1@example.org>\r\n\r\n"
 #define REPLY "Subject: Re: tea\r\nReferences: <1@example.org>\r\n\r\n"
@@ -46,7 +47,7 @@ static struct ph_mailbox mailbox_of(struct ph_test_nodes *f, const char *user, u
 
 static void create(struct ph_test_nodes *f, unsigned which)
 {
-    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator, ID(ALICE),
                                        ph_bytes_str(names[which]), &f->err),
                      PH_OK);
 }
@@ -107,7 +108,7 @@ static struct ph_usage usage_of(struct ph_mailboxes *mailboxes, const char *user
 {
     struct ph_usage usage;
     struct ph_error err = {0};
-    if (ph_counts_usage(mailboxes, ph_bytes_str(user), &usage, NULL, &err) != PH_OK) {
+    if (ph_counts_usage(mailboxes, ID(user), &usage, NULL, &err) != PH_OK) {
         fail_msg("%s", err.text);
     }
     return usage;
@@ -143,7 +144,7 @@ static void counts_follow_every_kind_of_change(void **state)
     assert_counts(counts_of(f, ALICE, 3, INBOX), 1, 0, 1, 0);
     assert_int_equal(usage_of(f->mail.mailboxes, ALICE).messages, 3);
 
-    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, ID(ALICE),
                                        PH_BYTES("Trash"), &f->err),
                      PH_OK);
     create(f, TRASH);
@@ -235,7 +236,7 @@ static void two_nodes_that_delete_the_same_message_free_it_once(void **state)
 
 static void follow(struct ph_test_nodes *f, struct ph_count_snapshot *snapshot)
 {
-    ph_count_snapshot_init(snapshot, f->mail.mailboxes, PH_BYTES(ALICE));
+    ph_count_snapshot_init(snapshot, f->mail.mailboxes, ID(ALICE));
     assert_int_equal(ph_count_snapshot_load(snapshot, NULL, 0, &f->err), PH_OK);
     assert_int_equal(ph_count_snapshot_follow(snapshot, false, NULL, &f->err), PH_OK);
 }
@@ -278,7 +279,7 @@ static void a_rebuild_corrects_wrong_totals(void **state)
     assert_int_equal(ph_count_snapshot_save(&snapshot, &f->err), PH_OK);
     ph_count_snapshot_fini(&snapshot);
     assert_int_equal(usage_of(f->mail.mailboxes, ALICE).messages, 7);
-    assert_int_equal(ph_counts_rebuild(f->mail.mailboxes, PH_BYTES(ALICE), &f->err), PH_OK);
+    assert_int_equal(ph_counts_rebuild(f->mail.mailboxes, ID(ALICE), &f->err), PH_OK);
     assert_int_equal(usage_of(f->mail.mailboxes, ALICE).messages, 1);
 }
 
@@ -290,7 +291,7 @@ static void an_interrupted_count_resumes_and_includes_later_changes(void **state
     fill(f, ALICE, 10);
     for (size_t i = 0; i < sizeof results / sizeof results[0]; i++) {
         struct ph_count_snapshot snapshot;
-        ph_count_snapshot_init(&snapshot, f->mail.mailboxes, PH_BYTES(ALICE));
+        ph_count_snapshot_init(&snapshot, f->mail.mailboxes, ID(ALICE));
         snapshot.run_entries = 5;
         assert_int_equal(ph_count_snapshot_build(&snapshot, &stop, &f->err), results[i]);
         ph_count_snapshot_fini(&snapshot);

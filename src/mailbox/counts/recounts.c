@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/owner.h"
 #include "net/pool.h"
 
 enum { THREADS = 4, QUEUE_MAX = 1024 };
@@ -69,9 +70,9 @@ bool ph_recount_is_due(const struct ph_count_snapshot *snapshot)
     return ph_real_us(snapshot->mailboxes->clock) > snapshot->built_us + interval_us;
 }
 
-static struct ph_bytes user_of(const struct recount *recount)
+static struct ph_id user_of(const struct recount *recount)
 {
-    return ph_bytes_of(recount->user, recount->user_len);
+    return ph_id_stored(ph_bytes_of(recount->user, recount->user_len));
 }
 
 static int update(const struct recount *recount, struct ph_error *err)
@@ -112,7 +113,7 @@ static void complete(struct recount *recount)
     if (result != PH_OK && !atomic_load(&recounts->stop)) {
         struct ph_log_line line;
         ph_log_begin(&line, recounts->mailboxes->log, PH_LOG_WARNING, "recount-failed");
-        ph_log_bytes(&line, "user", user_of(recount));
+        ph_log_bytes(&line, "user", ph_owner_address(recounts->mailboxes, user_of(recount)));
         ph_log_error(&line, &error);
         ph_log_end(&line);
     }
@@ -137,21 +138,21 @@ static void run(struct ph_job *job)
 
 static bool has_user(const void *item, const void *user)
 {
-    return ph_bytes_eq(user_of(item), *(const struct ph_bytes *)user);
+    return ph_id_eq(user_of(item), *(const struct ph_id *)user);
 }
 
 /* With the lock. The one reference belongs to the thread that does the work. */
-static struct recount *add(struct ph_recounts *recounts, struct ph_bytes user, bool is_full)
+static struct recount *add(struct ph_recounts *recounts, struct ph_id user, bool is_full)
 {
-    struct recount *recount = ph_zalloc(sizeof *recount + user.len);
-    memcpy(recount->user, user.ptr, user.len);
-    recount->user_len = user.len;
+    struct recount *recount = ph_zalloc(sizeof *recount + user.text.len);
+    memcpy(recount->user, user.text.ptr, user.text.len);
+    recount->user_len = user.text.len;
     recount->job.run = run;
     recount->recounts = recounts;
     recount->is_full = is_full;
     recount->references = 1;
     recount->brief_end_us = ph_after_ms(PH_RECOUNT_BRIEF_MS);
-    ph_map_add(&recounts->running, &recount->node, ph_hash_bytes(user));
+    ph_map_add(&recounts->running, &recount->node, ph_hash_bytes(user.text));
     return recount;
 }
 
@@ -159,7 +160,8 @@ static struct recount *add(struct ph_recounts *recounts, struct ph_bytes user, b
 static bool submit(struct ph_recounts *recounts, struct recount *recount)
 {
     struct ph_error ignored;
-    const struct ph_owners owners = ph_owners_of_user(ph_bytes_of(recount->user, recount->user_len));
+    const struct ph_owners owners =
+        ph_owners_of_user(ph_owner_address(recounts->mailboxes, user_of(recount)));
     if ((recounts->jobs != NULL ||
          ph_jobs_new(THREADS, QUEUE_MAX, "ph-recount", &recounts->jobs, &ignored) == PH_OK) &&
         ph_jobs_submit_for(recounts->jobs, &recount->job, &owners) == PH_OK) {
@@ -185,13 +187,13 @@ static int await(struct recount *recount, enum ph_recount_wait wait, struct ph_e
     return recount->result == PH_OK ? PH_OK : ph_fail(err, recount->result, "%s", recount->error.text);
 }
 
-int ph_recounts_run(struct ph_recounts *recounts, struct ph_bytes user, bool is_full,
-                    enum ph_recount_wait wait, struct ph_error *err)
+int ph_recounts_run(struct ph_recounts *recounts, struct ph_id user, bool is_full, enum ph_recount_wait wait,
+                    struct ph_error *err)
 {
     int result = PH_COUNT_NEEDS_TIME;
     ph_pool_blocking_begin();
     pthread_mutex_lock(&recounts->lock);
-    struct recount *recount = ph_map_find(&recounts->running, ph_hash_bytes(user), has_user, &user);
+    struct recount *recount = ph_map_find(&recounts->running, ph_hash_bytes(user.text), has_user, &user);
     const bool is_new = recount == NULL;
     recount = is_new ? add(recounts, user, is_full) : recount;
     if (is_new && wait == PH_RECOUNT_UNTIL_DONE) {

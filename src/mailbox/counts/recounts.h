@@ -23,8 +23,8 @@ void ph_recounts_free(struct ph_recounts **recounts);
 
 /* Brings the stored counts of USER up to date. Counts all messages if that is needed or due, or if IS_FULL is set.
  * Returns PH_COUNT_NEEDS_TIME if the wait ended first. */
-int ph_recounts_run(struct ph_recounts *recounts, struct ph_bytes user, bool is_full,
-                    enum ph_recount_wait wait, struct ph_error *err) PH_MUST_USE;
+int ph_recounts_run(struct ph_recounts *recounts, struct ph_id user, bool is_full, enum ph_recount_wait wait,
+                    struct ph_error *err) PH_MUST_USE;
 
 /* Reports whether it is time for the periodic full count, which corrects whatever the log did not report. */
 bool ph_recount_is_due(const struct ph_count_snapshot *snapshot);

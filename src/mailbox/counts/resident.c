@@ -275,11 +275,11 @@ static int update(struct ph_mailboxes *mailboxes, struct resident *resident, con
     return result;
 }
 
-int ph_count_residents_read(struct ph_count_residents *residents, struct ph_bytes reader,
-                            struct ph_bytes owner, const struct ph_mailbox *list, size_t count,
-                            const bool *is_trash, struct ph_mailbox_counts *out_counts, struct ph_error *err)
+int ph_count_residents_read(struct ph_count_residents *residents, struct ph_id reader, struct ph_id owner,
+                            const struct ph_mailbox *list, size_t count, const bool *is_trash,
+                            struct ph_mailbox_counts *out_counts, struct ph_error *err)
 {
-    const struct ph_uuid name = ph_uuid_from_name(PH_BYTES("counts"), owner, reader);
+    const struct ph_uuid name = ph_uuid_from_name(PH_BYTES("counts"), owner.text, reader.text);
     struct resident *resident = acquire(residents, &name);
     bool is_changed;
     int result = update(residents->mailboxes, resident, list, count, err);

@@ -17,9 +17,8 @@ struct ph_count_residents *ph_count_residents_new(struct ph_mailboxes *mailboxes
 void ph_count_residents_free(struct ph_count_residents **residents);
 
 /* Implements ph_counts_read for the user READER, whose rights are checked. */
-int ph_count_residents_read(struct ph_count_residents *residents, struct ph_bytes reader,
-                            struct ph_bytes owner, const struct ph_mailbox *list, size_t count,
-                            const bool *is_trash, struct ph_mailbox_counts *out_counts,
-                            struct ph_error *err) PH_MUST_USE;
+int ph_count_residents_read(struct ph_count_residents *residents, struct ph_id reader, struct ph_id owner,
+                            const struct ph_mailbox *list, size_t count, const bool *is_trash,
+                            struct ph_mailbox_counts *out_counts, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -62,7 +62,7 @@ static void init_table(struct ph_count_snapshot *snapshot, unsigned bits)
 }
 
 void ph_count_snapshot_init(struct ph_count_snapshot *snapshot, struct ph_mailboxes *mailboxes,
-                            struct ph_bytes user)
+                            struct ph_id user)
 {
     *snapshot = (struct ph_count_snapshot){
         .mailboxes = mailboxes,

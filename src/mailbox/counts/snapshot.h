@@ -35,7 +35,7 @@ struct ph_count_retired {
 
 struct ph_count_snapshot {
     struct ph_mailboxes *mailboxes;
-    struct ph_bytes user; /* borrowed */
+    struct ph_id user; /* borrowed */
     struct ph_uuid account;
     struct ph_count_table table;
     struct ph_buf position; /* encoded */
@@ -48,7 +48,7 @@ struct ph_count_snapshot {
 };
 
 void ph_count_snapshot_init(struct ph_count_snapshot *snapshot, struct ph_mailboxes *mailboxes,
-                            struct ph_bytes user);
+                            struct ph_id user);
 void ph_count_snapshot_fini(struct ph_count_snapshot *snapshot);
 
 /* Reads the root, and replaces the previous contents. LIST has all mailboxes of the user; they are read if COUNT is 0. */

@@ -154,8 +154,8 @@ static void what_comes_with_an_old_uid_is_listed_below(void **state)
     expunge(f, &id, 1);
     raise_floor(f);
     assert_int_equal(ph_mailbox_adopt(f->mail.mailboxes, &ph_test_mail_administrator,
-                                      PH_BYTES(PH_TEST_NODES_USER), PH_BYTES("INBOX"), 777, 10, false,
-                                      &f->mail.arena, &adoption, &f->err),
+                                      ph_id_stored(PH_BYTES(PH_TEST_NODES_USER)), PH_BYTES("INBOX"), 777, 10,
+                                      false, &f->mail.arena, &adoption, &f->err),
                      PH_OK);
     assert_true(adoption.keeps_uids);
     const struct ph_append_origin origin = {.uid = 5, .uid_limit = adoption.uid_limit};

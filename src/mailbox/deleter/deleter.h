@@ -51,7 +51,7 @@ int ph_deleter_take_selected(struct ph_mailboxes *mailboxes, const struct ph_mai
 /* ---- For callers that cannot wait for the thread ---- */
 
 /* Makes the vault copies that are still due for USER. IS_SURE: also those that only another datacenter knows of. */
-int ph_deleter_fill_vault(struct ph_mailboxes *mailboxes, struct ph_bytes user, bool is_sure,
+int ph_deleter_fill_vault(struct ph_mailboxes *mailboxes, struct ph_id user, bool is_sure,
                           struct ph_error *err) PH_MUST_USE;
 /* The same for all users, before the store is copied. It scans a table, so a server skips it unless IS_LAST_COPY. */
 int ph_deleter_fill_vaults(struct ph_mailboxes *mailboxes, bool is_last_copy,

@@ -49,7 +49,7 @@ static int copy_messages(struct ph_mailboxes *mailboxes, const struct ph_deletio
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return ph_fail(err, result, "%s", cause.text);
     }
-    /* The owner may have been renamed. An INBOX may have no row. */
+    /* The mailbox's own row is the truth about its owner, but an INBOX may have none. */
     const struct ph_mailbox from = {.id = deletion->mailbox,
                                     .user = result == PH_OK ? row.user : deletion->owner,
                                     .name = deletion->name};
@@ -258,7 +258,7 @@ static int note_mailbox(const struct ph_mailbox_row *row, void *ctx)
     return PH_OK;
 }
 
-int ph_deleter_fill_vault(struct ph_mailboxes *mailboxes, struct ph_bytes user, bool is_sure,
+int ph_deleter_fill_vault(struct ph_mailboxes *mailboxes, struct ph_id user, bool is_sure,
                           struct ph_error *err)
 {
     if (!mailboxes->has_vault || !ph_store_has_deletions(mailboxes->db)) {

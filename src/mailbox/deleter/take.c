@@ -248,15 +248,14 @@ static void add_deletion(const struct taking *taking)
 static int take(struct taking taking, const struct ph_news_item *items, bool are_selected, bool *is_taken,
                 struct ph_error *err)
 {
-    struct ph_holding holding;
+    bool is_held;
     if (!ph_deleter_wants(taking.mailboxes, taking.count) || ph_hidden_is(taking.from->user)) {
         return PH_OK;
     }
-    PH_TRY(ph_removal_find_hold(taking.mailboxes, taking.from, taking.plan->arena, &holding, err));
-    if (holding.is_held) {
+    PH_TRY(ph_removal_find_hold(taking.mailboxes, taking.from, &is_held, err));
+    if (is_held) {
         return PH_OK;
     }
-    taking.from = &holding.mailbox;
     taking.list = ph_arena_alloc(taking.plan->arena, taking.count * sizeof *taking.list);
     for (size_t i = 0; i < taking.count; i++) {
         taking.list[i] = (struct candidate){.item = {.id = items[i].id, .uid = items[i].uid}, .index = i};

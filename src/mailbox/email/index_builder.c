@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "mailbox/email/email_index-private.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/owner.h"
 
 enum { QUEUE_MAX = 1024 };
 
@@ -58,7 +59,7 @@ static void run(struct ph_job *job)
     struct request *request = (struct request *)(void *)((char *)job - offsetof(struct request, job));
     struct ph_index_builder *builder = request->builder;
     const struct ph_mailbox mailbox = {.id = request->mailbox,
-                                       .user = ph_bytes_of(request->user, request->user_len)};
+                                       .user = ph_id_stored(ph_bytes_of(request->user, request->user_len))};
     struct ph_error ignored = {0};
     size_t messages = 0;
     /* A mailbox that was deleted while it waited gets no state row. */
@@ -80,13 +81,13 @@ static bool has_mailbox(const void *item, const void *id)
 /* With the lock. */
 static void submit(struct ph_index_builder *builder, const struct ph_mailbox *mailbox)
 {
-    struct request *request = ph_zalloc(sizeof *request + mailbox->user.len);
+    struct request *request = ph_zalloc(sizeof *request + mailbox->user.text.len);
     request->job.run = run;
     request->builder = builder;
     request->mailbox = mailbox->id;
-    request->user_len = mailbox->user.len;
-    memcpy(request->user, mailbox->user.ptr, mailbox->user.len);
-    const struct ph_owners owners = ph_owners_of_user(mailbox->user);
+    request->user_len = mailbox->user.text.len;
+    memcpy(request->user, mailbox->user.text.ptr, mailbox->user.text.len);
+    const struct ph_owners owners = ph_owners_of_user(ph_owner_address(builder->mailboxes, mailbox->user));
     if (ph_jobs_submit_for(builder->jobs, &request->job, &owners) == PH_OK) {
         ph_map_add(&builder->requests, &request->node, ph_hash_uuid(&mailbox->id));
     } else {

@@ -179,12 +179,12 @@ static struct ph_uuid key_of(uint64_t owner_hash, const struct ph_uuid *message)
     return key;
 }
 
-static uint64_t hash_of(struct ph_bytes owner)
+static uint64_t hash_of(struct ph_id owner)
 {
-    return XXH3_64bits(owner.ptr, owner.len);
+    return XXH3_64bits(owner.text.ptr, owner.text.len);
 }
 
-void ph_thread_learn(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const struct ph_uuid *message,
+void ph_thread_learn(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *message,
                      const struct ph_uuid *thread)
 {
     pthread_mutex_lock(&mailboxes->threads->lock);
@@ -192,7 +192,7 @@ void ph_thread_learn(struct ph_mailboxes *mailboxes, struct ph_bytes owner, cons
     pthread_mutex_unlock(&mailboxes->threads->lock);
 }
 
-bool ph_thread_recall(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const struct ph_uuid *message,
+bool ph_thread_recall(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *message,
                       struct ph_uuid *out_thread)
 {
     const struct ph_uuid key = key_of(hash_of(owner), message);

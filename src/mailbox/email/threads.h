@@ -29,9 +29,9 @@ int ph_threads_find(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
 
 /* What was found is kept in memory, and may be of messages that are gone since. False: MESSAGE is not known, or was not OWNER's: who asks
  * may have made the id up. */
-bool ph_thread_recall(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const struct ph_uuid *message,
+bool ph_thread_recall(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *message,
                       struct ph_uuid *out_thread);
-void ph_thread_learn(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const struct ph_uuid *message,
+void ph_thread_learn(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *message,
                      const struct ph_uuid *thread);
 
 /* The expunge log does not record threads. After this call they are cached before messages leave MAILBOX, which costs a read for each

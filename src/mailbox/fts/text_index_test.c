@@ -235,7 +235,7 @@ static void test_a_user_who_is_deleted_leaves_nothing(void **state)
     assert_int_equal(stats.mailboxes, 2);
     assert_int_equal(stats.messages, 2);
     assert_int_equal(ph_mailbox_delete_all(one->mail.mailboxes, &ph_test_mail_administrator,
-                                           PH_BYTES("alice@example.org"), &err),
+                                           ph_id_stored(PH_BYTES("alice@example.org")), &err),
                      PH_OK);
     ph_text_index_settle(one->mail.mailboxes);
     assert_int_equal(ph_text_index_stats(one->mail.mailboxes, &stats, &err), PH_OK);

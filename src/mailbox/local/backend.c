@@ -39,7 +39,7 @@ static void close_local(struct ph_mailboxes *mailboxes)
     free(mailboxes->backend_state);
 }
 
-static int read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+static int read_usage(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_usage *out_usage,
                       struct ph_error *err)
 {
     return ph_store_usage_of_user(mailboxes->db, user, out_usage, err);

@@ -119,7 +119,7 @@ static int build_copy(struct transferring *t, struct adding *adding, size_t inde
     struct ph_plan *plan = &adding->plans[adding->count];
     const struct ph_message_kept kept = ph_rights_kept(transfer->to_rights, &source->kept);
     const struct ph_usage usage = {1, source->row.full_content_octets};
-    bool is_within = transfer->is_move && ph_bytes_eq(transfer->from->user, transfer->to->user);
+    bool is_within = transfer->is_move && ph_id_eq(transfer->from->user, transfer->to->user);
     ph_arena_init(&adding->arenas[adding->count], 4096);
     ph_plan_init(plan, &adding->arenas[adding->count]);
     adding->indexes[adding->count++] = index;

@@ -47,26 +47,26 @@ static bool has_user(const void *item, const void *key)
     return ph_bytes_eq(ph_bytes_of(holder->user, holder->len), *(const struct ph_bytes *)key);
 }
 
-bool ph_maildrop_lock(struct ph_maildrop_locks *locks, struct ph_bytes user)
+bool ph_maildrop_lock(struct ph_maildrop_locks *locks, struct ph_id user)
 {
-    const uint32_t hash = ph_hash_bytes(user);
+    const uint32_t hash = ph_hash_bytes(user.text);
     pthread_mutex_lock(&locks->lock);
-    bool is_free = ph_map_find(&locks->holders, hash, has_user, &user) == NULL;
+    bool is_free = ph_map_find(&locks->holders, hash, has_user, &user.text) == NULL;
     if (is_free) {
-        struct holder *holder = ph_alloc(sizeof *holder + user.len);
-        holder->len = user.len;
-        memcpy(holder->user, user.ptr, user.len);
+        struct holder *holder = ph_alloc(sizeof *holder + user.text.len);
+        holder->len = user.text.len;
+        memcpy(holder->user, user.text.ptr, user.text.len);
         ph_map_add(&locks->holders, &holder->node, hash);
     }
     pthread_mutex_unlock(&locks->lock);
     return is_free;
 }
 
-void ph_maildrop_unlock(struct ph_maildrop_locks *locks, struct ph_bytes user)
+void ph_maildrop_unlock(struct ph_maildrop_locks *locks, struct ph_id user)
 {
-    const uint32_t hash = ph_hash_bytes(user);
+    const uint32_t hash = ph_hash_bytes(user.text);
     pthread_mutex_lock(&locks->lock);
-    struct holder *holder = ph_map_find(&locks->holders, hash, has_user, &user);
+    struct holder *holder = ph_map_find(&locks->holders, hash, has_user, &user.text);
     assert(holder != NULL);
     ph_map_remove(&locks->holders, &holder->node);
     pthread_mutex_unlock(&locks->lock);

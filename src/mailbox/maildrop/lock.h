@@ -6,6 +6,7 @@
 #define PH_MAILBOX_MAILDROP_LOCK_H
 
 #include "base/bytes.h"
+#include "base/id.h"
 
 struct ph_maildrop_locks;
 
@@ -14,7 +15,7 @@ struct ph_maildrop_locks *ph_maildrop_locks_new(void);
 void ph_maildrop_locks_free(struct ph_maildrop_locks **locks);
 
 /* False: somebody has it. */
-bool ph_maildrop_lock(struct ph_maildrop_locks *locks, struct ph_bytes user);
-void ph_maildrop_unlock(struct ph_maildrop_locks *locks, struct ph_bytes user);
+bool ph_maildrop_lock(struct ph_maildrop_locks *locks, struct ph_id user);
+void ph_maildrop_unlock(struct ph_maildrop_locks *locks, struct ph_id user);
 
 #endif

@@ -29,7 +29,7 @@ static int begin_list(struct ph_maildrop *drop, struct ph_error *err)
     struct ph_mailboxes *mailboxes = drop->mailboxes;
     struct ph_mailbox_row row;
     bool exists;
-    struct ph_bytes user = ph_bytes_str(drop->user);
+    struct ph_id user = ph_id_stored(ph_bytes_str(drop->user));
     int result = ph_mailbox_find(mailboxes, user, PH_BYTES("INBOX"), &row, &exists, err);
     if (result != PH_OK) {
         return result;
@@ -51,18 +51,19 @@ static int begin_list(struct ph_maildrop *drop, struct ph_error *err)
 int ph_maildrop_begin(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                       struct ph_maildrop **out_drop, struct ph_error *err)
 {
-    struct ph_bytes user = access->user;
+    struct ph_id user = access->user;
     int result = ph_rights_check_owner(access, user, err);
     if (result != PH_OK) {
         return result;
     }
     if (!ph_maildrop_lock(mailboxes->maildrop_locks, user)) {
-        return ph_fail(err, PH_EBUSY, "the maildrop of %.*s is open in another session", (int)user.len,
-                       (const char *)user.ptr);
+        const struct ph_bytes address = ph_owner_address(mailboxes, user);
+        return ph_fail(err, PH_EBUSY, "the maildrop of %.*s is open in another session", (int)address.len,
+                       (const char *)address.ptr);
     }
     struct ph_maildrop *drop = ph_zalloc(sizeof *drop);
     drop->mailboxes = mailboxes;
-    drop->user = ph_bytes_dup(user);
+    drop->user = ph_bytes_dup(user.text);
     drop->by = access->by == NULL ? (struct ph_by){.protocol = "pop3"} : *access->by;
     result = begin_list(drop, err);
     if (result != PH_OK) {
@@ -113,7 +114,7 @@ void ph_maildrop_close(struct ph_maildrop **drop)
         assert((*drop)->listing == NULL && (*drop)->asked == NULL);
         ph_turn_end((*drop)->mailboxes->deletion_turns, &(*drop)->turn);
         ph_lease_end(&(*drop)->lease);
-        ph_maildrop_unlock((*drop)->mailboxes->maildrop_locks, ph_bytes_str((*drop)->user));
+        ph_maildrop_unlock((*drop)->mailboxes->maildrop_locks, ph_id_stored(ph_bytes_str((*drop)->user)));
         ph_ahead_forget(&(*drop)->ahead);
         ph_history_same_fini(&(*drop)->told);
         free((*drop)->delete_error);

@@ -33,7 +33,7 @@ struct ph_maildrop_entry {
 
 struct ph_maildrop {
     struct ph_mailboxes *mailboxes;
-    char *user;
+    char *user; /* the text of the id */
     struct ph_mailbox mailbox;
     struct ph_maildrop_entry *entries;
     size_t count;

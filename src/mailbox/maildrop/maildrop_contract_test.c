@@ -545,8 +545,9 @@ static void thousands_go_a_thousand_in_a_plan(void **state)
                 continue;
             }
             message.message_id = ph_uuid_gen_next(&mail->store.ids);
-            assert_int_equal(ph_mailbox_append(mail->mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                               PH_BYTES("INBOX"), &message, &plan, &err),
+            assert_int_equal(ph_mailbox_append(mail->mailboxes, &ph_test_mail_administrator,
+                                               ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("INBOX"), &message,
+                                               &plan, &err),
                              PH_OK);
         }
         assert_int_equal(ph_db_apply(mail->store.db, &plan, &err), PH_OK);

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/local.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/email/email_index.h"
 #include "mailbox/hidden.h"
@@ -21,7 +22,6 @@
 #include "mailbox/tree/spelling.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/james_usage.h"
-#include "mailbox/user/move-private.h"
 #include "mailbox/user/quota.h"
 #include "mailbox/view/views.h"
 #include "mime/preview.h"
@@ -237,7 +237,7 @@ int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *
 enum { NAME_VALID_US = 60 * 1000 * 1000 }; /* less than PH_CATALOG_WRITE_SECONDS */
 
 /* INBOX never gets another name, so its row in the index needs no check. */
-static int find_target(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+static int find_target(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                        struct ph_bytes name, struct ph_mailbox_row *out_row, bool *out_exists,
                        struct ph_error *err)
 {
@@ -249,7 +249,7 @@ static int find_target(struct ph_mailboxes *mailboxes, const struct ph_access *a
                : result;
 }
 
-int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, const struct ph_append *message, struct ph_plan *plan,
                       struct ph_error *err)
 {
@@ -270,8 +270,7 @@ int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *ac
         result = PH_OK;
     }
     if (result == PH_OK || result == PH_ENOTFOUND) {
-        const int renaming = ph_mailbox_check_owner_name(mailboxes, user, err);
-        result = renaming != PH_OK ? renaming : result;
+        PH_TRY(ph_mailbox_check_owner(mailboxes, user, err));
     }
     if (result != PH_OK) {
         return result;

@@ -156,7 +156,7 @@ static int add_copies(struct ph_copying *c, bool is_move, struct ph_plan *plan, 
 /* What moves within an account needs no room. */
 static int take_room(struct ph_copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
-    bool is_within = is_move && ph_bytes_eq(c->from->user, c->to->user);
+    bool is_within = is_move && ph_id_eq(c->from->user, c->to->user);
     return is_within || c->added.messages == 0
                ? PH_OK
                : ph_quota_take(c->mailboxes, c->to->user, &c->added, PH_QUOTA_KEEP, plan, err);

@@ -36,8 +36,8 @@ static int setup(void **state)
 {
     struct fixture *f = calloc(1, sizeof *f);
     ph_test_mail_init(&f->mail, engine);
-    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                       PH_BYTES("Work"), &f->err),
+    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator,
+                                       ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Work"), &f->err),
                      PH_OK);
     ph_test_mail_open(&f->mail, ALICE, "INBOX", &f->inbox);
     ph_test_mail_open(&f->mail, ALICE, "Work", &f->work);
@@ -412,7 +412,7 @@ static void a_move_leaves_nothing_behind(void **state)
 static int delete_work(struct fixture *f)
 {
     struct ph_error err = {0};
-    return ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    return ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, ph_id_stored(PH_BYTES(ALICE)),
                              PH_BYTES("Work"), &err);
 }
 
@@ -474,7 +474,8 @@ static void mail_that_comes_during_a_deletion_has_a_name_or_goes(void **state)
         struct ph_mailbox named;
         pthread_t deleter;
         void *outcome;
-        int made = ph_mailbox_create(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"), &f->err);
+        int made = ph_mailbox_create(f->mail.mailboxes, access, ph_id_stored(PH_BYTES(ALICE)),
+                                     PH_BYTES("Work"), &f->err);
         assert_true(made == PH_OK || made == PH_ECONFLICT);
         ph_test_mail_open(&f->mail, ALICE, "Work", &f->work);
         assert_int_equal(pthread_create(&deleter, NULL, delete_work_beside, f), 0);
@@ -483,8 +484,8 @@ static void mail_that_comes_during_a_deletion_has_a_name_or_goes(void **state)
         pthread_join(deleter, &outcome);
         assert_non_null(outcome);
         if (has_moved && state_of(f, &f->work, &id).exists) {
-            assert_int_equal(ph_mailbox_open(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"),
-                                             &f->mail.arena, &named, &f->err),
+            assert_int_equal(ph_mailbox_open(f->mail.mailboxes, access, ph_id_stored(PH_BYTES(ALICE)),
+                                             PH_BYTES("Work"), &f->mail.arena, &named, &f->err),
                              PH_OK);
         }
     }
@@ -495,8 +496,8 @@ static void the_old_name_of_a_mailbox_takes_no_mail_along(void **state)
     struct fixture *f = *state;
     const struct ph_access *access = &ph_test_mail_administrator;
     struct ph_uuid id = deliver(f);
-    assert_int_equal(ph_mailbox_rename(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"),
-                                       PH_BYTES("Tea"), &f->err),
+    assert_int_equal(ph_mailbox_rename(f->mail.mailboxes, access, ph_id_stored(PH_BYTES(ALICE)),
+                                       PH_BYTES("Work"), PH_BYTES("Tea"), &f->err),
                      PH_OK);
     assert_int_equal(move(f, &id, 1), 1);
     assert_int_equal(delete_work(f), PH_ENOTFOUND);

@@ -15,34 +15,9 @@
 
 /* ---- Whose mailbox it is ---- */
 
-static bool has_suffix(struct ph_bytes user, struct ph_bytes suffix)
+static bool has_suffix(const struct ph_mailbox *mailbox, const char *suffix)
 {
-    return user.len >= suffix.len && ph_bytes_eq(ph_bytes_from(user, user.len - suffix.len), suffix);
-}
-
-static bool is_vault(const struct ph_mailbox *mailbox)
-{
-    return has_suffix(mailbox->user, PH_BYTES(PH_HIDDEN_VAULT));
-}
-
-static struct ph_bytes account_of(const struct ph_mailbox *mailbox)
-{
-    return ph_bytes_first(mailbox->user,
-                          mailbox->user.len - (is_vault(mailbox) ? sizeof PH_HIDDEN_VAULT - 1 : 0));
-}
-
-/* Another user's session keeps a shared mailbox selected while its owner is renamed, and then has a name that was given up. */
-static int update_owner(struct ph_mailboxes *mailboxes, struct ph_mailbox *mailbox, struct ph_arena *arena,
-                        struct ph_error *err)
-{
-    struct ph_mailbox_row row = {.id = mailbox->id};
-    if (!ph_account_state_get(ph_mailboxes_account_states(mailboxes), PH_ACCOUNT_HOLDERS, account_of(mailbox),
-                              NULL, NULL)) {
-        return PH_OK;
-    }
-    const int result = ph_store_mailbox_get_by_id(mailboxes->db, arena, &row, err);
-    mailbox->user = result == PH_OK ? row.user : mailbox->user;
-    return result == PH_ENOTFOUND ? PH_OK : result;
+    return ph_bytes_eq(ph_hidden_suffix(mailbox->user), ph_bytes_str(suffix));
 }
 
 bool ph_removal_may_be_held(const struct ph_mailboxes *mailboxes)
@@ -50,29 +25,24 @@ bool ph_removal_may_be_held(const struct ph_mailboxes *mailboxes)
     return ph_mailboxes_account_states(mailboxes) != NULL && ph_holds_may_exist(mailboxes->accounts);
 }
 
-int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
-                         struct ph_arena *arena, struct ph_holding *out_holding, struct ph_error *err)
+int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, bool *out_is_held,
+                         struct ph_error *err)
 {
-    *out_holding = (struct ph_holding){.mailbox = *mailbox};
-    const bool may_be_held = ph_removal_may_be_held(mailboxes);
-    if (ph_mailboxes_account_states(mailboxes) == NULL || (!may_be_held && !mailboxes->has_vault) ||
-        has_suffix(mailbox->user, PH_BYTES(PH_HIDDEN_UPLOADS))) {
-        return PH_OK;
-    }
-    PH_TRY(update_owner(mailboxes, &out_holding->mailbox, arena, err));
-    return may_be_held ? ph_holds_apply(mailboxes->accounts, account_of(&out_holding->mailbox),
-                                        PH_DB_THIS_DATACENTER, &out_holding->is_held, err)
-                       : PH_OK;
+    *out_is_held = false;
+    return ph_removal_may_be_held(mailboxes) && !has_suffix(mailbox, PH_HIDDEN_UPLOADS)
+               ? ph_holds_apply(mailboxes->accounts, ph_hidden_account(mailbox->user), PH_DB_THIS_DATACENTER,
+                                out_is_held, err)
+               : PH_OK;
 }
 
 /* ---- The check ---- */
 
 /* Like ph_removal_find_hold, but refuses a held vault. */
-static int find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, struct ph_arena *arena,
-                     struct ph_holding *out_holding, struct ph_error *err)
+static int find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, bool *out_is_held,
+                     struct ph_error *err)
 {
-    PH_TRY(ph_removal_find_hold(mailboxes, from, arena, out_holding, err));
-    return out_holding->is_held && is_vault(from)
+    PH_TRY(ph_removal_find_hold(mailboxes, from, out_is_held, err));
+    return *out_is_held && has_suffix(from, PH_HIDDEN_VAULT)
                ? ph_fail(err, PH_EDENIED, "the vault is under a legal hold: see `posthouse hold list`")
                : PH_OK;
 }
@@ -122,16 +92,16 @@ static int check_items(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
                        const struct ph_news_item *items, size_t count, struct ph_arena *arena,
                        struct ph_error *err)
 {
-    struct ph_holding holding;
-    PH_TRY(find_hold(mailboxes, from, arena, &holding, err));
-    if (!holding.is_held) {
+    bool is_held;
+    PH_TRY(find_hold(mailboxes, from, &is_held, err));
+    if (!is_held) {
         return PH_OK;
     }
     struct ph_uuid *ids = ph_arena_alloc(arena, count * sizeof *ids);
     for (size_t i = 0; i < count; i++) {
         ids[i] = items[i].id;
     }
-    return check_kept(mailboxes, &holding.mailbox, ids, count, NULL, err);
+    return check_kept(mailboxes, from, ids, count, NULL, err);
 }
 
 /* ---- Removals ---- */
@@ -160,10 +130,10 @@ static int select_kept(struct ph_mailboxes *mailboxes, const struct ph_mailbox *
 int ph_expunge(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, const struct ph_uuid *ids,
                size_t count, bool has_late, struct ph_plan *plan, size_t *out_found, struct ph_error *err)
 {
-    struct ph_holding holding;
-    int result = find_hold(mailboxes, from, plan->arena, &holding, err);
-    if (result == PH_OK && holding.is_held) {
-        result = select_kept(mailboxes, &holding.mailbox, &ids, &count, plan, err);
+    bool is_held;
+    int result = find_hold(mailboxes, from, &is_held, err);
+    if (result == PH_OK && is_held) {
+        result = select_kept(mailboxes, from, &ids, &count, plan, err);
     }
     if (out_found != NULL) {
         *out_found = 0;
@@ -196,12 +166,11 @@ int ph_expunge_replaced(struct ph_mailboxes *mailboxes, const struct ph_mailbox 
 int ph_removal_prepare_transfer(const struct ph_transfer *transfer, struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = transfer->mailboxes;
-    struct ph_holding holding = {0};
-    PH_LOCAL_ARENA(arena);
-    PH_TRY(transfer->is_move ? find_hold(mailboxes, transfer->from, &arena, &holding, err) : PH_OK);
-    if (holding.is_held && !ph_bytes_eq(holding.mailbox.user, transfer->to->user)) {
-        PH_TRY(ph_vault_keep(mailboxes, &holding.mailbox, transfer->ids, transfer->count, err));
-        PH_TRY(check_kept(mailboxes, &holding.mailbox, transfer->ids, transfer->count, NULL, err));
+    bool is_held = false;
+    PH_TRY(transfer->is_move ? find_hold(mailboxes, transfer->from, &is_held, err) : PH_OK);
+    if (is_held && !ph_id_eq(transfer->from->user, transfer->to->user)) {
+        PH_TRY(ph_vault_keep(mailboxes, transfer->from, transfer->ids, transfer->count, err));
+        PH_TRY(check_kept(mailboxes, transfer->from, transfer->ids, transfer->count, NULL, err));
     }
     return PH_OK;
 }

@@ -19,16 +19,10 @@
 struct ph_news_item;
 struct ph_transfer;
 
-struct ph_holding {
-    struct ph_mailbox mailbox; /* with its present owner, if a vault may be needed */
-    bool is_held;
-};
-
 /* Returns false if no mailbox is held. Never blocks. */
 bool ph_removal_may_be_held(const struct ph_mailboxes *mailboxes);
-/* Finds out whether MAILBOX belongs to a held account. Texts of the result are borrowed from MAILBOX or in ARENA. */
-int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
-                         struct ph_arena *arena, struct ph_holding *out_holding,
+/* Finds out whether MAILBOX belongs to a held account. */
+int ph_removal_find_hold(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, bool *out_is_held,
                          struct ph_error *err) PH_MUST_USE;
 
 /* Adds to PLAN the removal of IDS, which are at most PH_EXPUNGE_CHUNK except for a maildrop. For an id without a message it removes

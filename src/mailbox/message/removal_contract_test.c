@@ -7,13 +7,14 @@
 #include <cmocka.h>
 
 #include "account/holds.h"
+#include "account/ids.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/message/removal.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/news.h"
+#include "mailbox/owner.h"
 #include "mailbox/replica.h"
 #include "mailbox/test_mail.h"
-#include "mailbox/user/move.h"
 
 #define ALICE "alice@example.org"
 #define VAULT ALICE "#deleted"
@@ -80,7 +81,7 @@ static void held_mail_leaves_only_through_the_vault(void **state)
     struct ph_plan plan;
     size_t count;
     assert_int_equal(expunge(f, &f->inbox), PH_EUNAVAILABLE);
-    assert_int_equal(ph_mailbox_delete_all(mailboxes, administrator, PH_BYTES(ALICE), &f->err),
+    assert_int_equal(ph_mailbox_delete_all(mailboxes, administrator, ph_id_stored(PH_BYTES(ALICE)), &f->err),
                      PH_EUNAVAILABLE);
     ph_plan_init(&plan, &f->mail.arena);
     assert_int_equal(ph_expunge_selected(mailboxes, &f->inbox,
@@ -99,7 +100,8 @@ static void held_mail_leaves_only_through_the_vault(void **state)
     assert_int_equal(expunge(f, &vault), PH_EDENIED);
     assert_int_equal(ph_message_move(mailboxes, administrator, &vault, &f->id, 1, &f->inbox, &count, &f->err),
                      PH_EDENIED);
-    assert_int_equal(ph_mailbox_delete_all(mailboxes, administrator, PH_BYTES(VAULT), &f->err), PH_EDENIED);
+    assert_int_equal(ph_mailbox_delete_all(mailboxes, administrator, ph_id_stored(PH_BYTES(VAULT)), &f->err),
+                     PH_EDENIED);
     assert_int_equal(ph_test_mail_list(&f->mail, VAULT, "INBOX", NULL, 0), 1);
 
     struct ph_replica *replica = ph_replica_begin(mailboxes);
@@ -111,18 +113,48 @@ static void held_mail_leaves_only_through_the_vault(void **state)
     if (!ph_db_traits(f->mail.store.db)->is_local) {
         struct ph_accounts *other = open_accounts(f);
         bool is_held = false;
-        assert_int_equal(ph_holds_apply(other, PH_BYTES(ALICE), PH_DB_THIS_DATACENTER, &is_held, &f->err),
-                         PH_OK);
+        assert_int_equal(
+            ph_holds_apply(other, ph_id_stored(PH_BYTES(ALICE)), PH_DB_THIS_DATACENTER, &is_held, &f->err),
+            PH_OK);
         assert_true(is_held);
-        assert_int_equal(ph_holds_check_free(other, PH_BYTES("alice@example.or"), &f->err), PH_OK);
+        assert_int_equal(ph_holds_check_free(other, ph_id_stored(PH_BYTES("alice@example.or")), &f->err),
+                         PH_OK);
         ph_accounts_free(&other);
     }
+}
+
+static int deliver(struct fixture *f, const char *user)
+{
+    struct ph_append message = {0};
+    struct ph_plan plan;
+    ph_plan_init(&plan, &f->mail.arena);
+    const int result =
+        ph_test_mail_append(&f->mail, user, "INBOX", "Subject: c\r\n\r\n", "d\r\n", &message, &plan, &f->err);
+    return result == PH_OK ? ph_db_apply(f->mail.store.db, &plan, &f->err) : result;
+}
+
+static void mail_follows_an_id_until_it_ends(void **state)
+{
+    struct fixture *f = *state;
+    const struct ph_id alice = ph_id_stored(PH_BYTES(ALICE));
+    assert_int_equal(ph_id_rename(f->accounts, alice, PH_BYTES("bob@example.org"), PH_NO_ID, &f->err), PH_OK);
+    const char *next = ph_arena_strdup(&f->mail.arena, ph_user_id(f->accounts, PH_BYTES(ALICE)).text);
+    assert_int_equal(deliver(f, ALICE), PH_OK);
+    assert_int_equal(deliver(f, next), PH_OK);
+    assert_int_equal(ph_test_mail_list(&f->mail, ALICE, "INBOX", NULL, 0), 2);
+    assert_int_equal(ph_test_mail_list(&f->mail, next, "INBOX", NULL, 0), 1);
+
+    assert_int_equal(ph_id_end(f->accounts, alice, &f->err), PH_OK);
+    assert_int_equal(deliver(f, ALICE), PH_EUNAVAILABLE);
+    assert_int_equal(deliver(f, VAULT), PH_EUNAVAILABLE);
+    assert_non_null(strstr(f->err.text, "bob@example.org"));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(held_mail_leaves_only_through_the_vault, setup, teardown),
+        cmocka_unit_test_setup_teardown(mail_follows_an_id_until_it_ends, setup, teardown),
     };
     int failed = 0;
     for (unsigned i = 0; i < ph_test_engine_count; i++) {

@@ -29,7 +29,7 @@ enum { FIELD_BYTES_MAX = 512, AGE_MIN_MS = 24 * 3600 * 1000, ANY_AGE_DAYS = 3650
 
 /* An INBOX is found before it is there; whoever only copies into it would leave it without a name, and nobody would find it to
  * delete it. */
-static int name_inbox(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+static int name_inbox(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     struct ph_mailbox_row row;
     bool exists = false;
@@ -40,7 +40,7 @@ static int name_inbox(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
     return result == PH_ECONFLICT ? PH_OK : result;
 }
 
-static int open_or_make(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+static int open_or_make(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                         struct ph_arena *arena, struct ph_mailbox *out_mailbox, struct ph_error *err)
 {
     int result = ph_mailbox_open(mailboxes, &administrator, user, name, arena, out_mailbox, err);
@@ -136,7 +136,7 @@ static int go_on_without(struct ph_mailboxes *mailboxes, const struct ph_mailbox
     if (ph_log_is_on(mailboxes->log, PH_LOG_WARNING)) {
         struct ph_log_line line;
         ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "vault-full");
-        ph_log_bytes(&line, "user", from->user);
+        ph_log_bytes(&line, "user", ph_owner_address(mailboxes, from->user));
         ph_log_error(&line, err);
         ph_log_end(&line);
     }
@@ -144,16 +144,15 @@ static int go_on_without(struct ph_mailboxes *mailboxes, const struct ph_mailbox
     return PH_OK;
 }
 
-static int copy_in(struct ph_mailboxes *mailboxes, const struct ph_holding *holding,
+static int copy_in(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, bool is_held,
                    const struct ph_uuid *ids, size_t count, struct ph_arena *arena, struct ph_error *err)
 {
     /* The copy could use the reserve, but then the deletion would free no content. */
     if (ph_reserve_space(ph_reserve_of(mailboxes->db)) == PH_SPACE_FULL) {
         return ph_fail(err, PH_EFULL, "the disk is full");
     }
-    const struct ph_mailbox *from = &holding->mailbox;
     /* Without can_update_save_date a renewal removes the old copy, which a hold forbids. */
-    const bool renews = !holding->is_held || mailboxes->caps.can_update_save_date;
+    const bool renews = !is_held || mailboxes->caps.can_update_save_date;
     struct ph_mailbox vault;
     size_t kept;
     bool may_ask = true;
@@ -167,7 +166,7 @@ static int copy_in(struct ph_mailboxes *mailboxes, const struct ph_holding *hold
                   ph_store_catch_up_messages(mailboxes->db, &from->id, ids + at, size, &ignored) == PH_OK;
         struct ph_usage added = {0};
         result = renews ? renew(mailboxes, from, &vault, ids + at, size, &added, err) : PH_OK;
-        if (result == PH_OK && !holding->is_held) {
+        if (result == PH_OK && !is_held) {
             ph_vault_make_room(mailboxes, from->user, &added);
         }
         if (result == PH_OK) {
@@ -183,15 +182,15 @@ static int keep(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from, c
     if (count == 0 || ph_hidden_is(from->user)) {
         return PH_OK;
     }
-    struct ph_holding holding;
+    bool is_held;
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    int result = ph_removal_find_hold(mailboxes, from, &arena, &holding, err);
-    if (result == PH_OK && (holding.is_held || !only_held)) {
-        result = copy_in(mailboxes, &holding, ids, count, &arena, err);
+    int result = ph_removal_find_hold(mailboxes, from, &is_held, err);
+    if (result == PH_OK && (is_held || !only_held)) {
+        result = copy_in(mailboxes, from, is_held, ids, count, &arena, err);
     }
     ph_arena_fini(&arena);
-    return (result == PH_EFULL || result == PH_ELIMIT) && !holding.is_held && !needs_copy
+    return (result == PH_EFULL || result == PH_ELIMIT) && !is_held && !needs_copy
                ? go_on_without(mailboxes, from, err)
                : result;
 }
@@ -287,7 +286,7 @@ static int list_mailbox(const struct ph_mailbox *mailbox, void *ctx)
                                     list_row, listing, listing->err);
 }
 
-int ph_vault_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_vault_list(struct ph_mailboxes *mailboxes, struct ph_id user,
                   int (*each)(const struct ph_vault_item *item, void *ctx), void *ctx, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -357,7 +356,7 @@ static int pick(const struct ph_vault_item *item, void *ctx)
 enum { USED_AT_ONCE = 4096 };
 
 /* Calls USE for the messages of each mailbox of USER's vault that were picked. */
-static int use_picked(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct picked *picked,
+static int use_picked(struct ph_mailboxes *mailboxes, struct ph_id user, struct picked *picked,
                       int (*use)(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count,
                                  void *ctx, struct ph_error *err),
                       void *ctx, struct ph_error *err)
@@ -385,7 +384,7 @@ static int use_picked(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
 struct restoring {
     struct ph_mailboxes *mailboxes;
     struct ph_access access;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes to;
     size_t count;
 };
@@ -400,14 +399,13 @@ static int restore_some(const struct ph_mailbox *vault, const struct ph_uuid *id
     ph_arena_init(&arena, 0);
     int result = open_or_make(restoring->mailboxes, restoring->user,
                               restoring->to.len == 0 ? vault->name : restoring->to, &arena, &to, err);
-    struct ph_holding holding = {0};
-    result =
-        result == PH_OK ? ph_removal_find_hold(restoring->mailboxes, vault, &arena, &holding, err) : result;
+    bool is_held = false;
+    result = result == PH_OK ? ph_removal_find_hold(restoring->mailboxes, vault, &is_held, err) : result;
     if (result == PH_OK) {
         /* Deleted once more, be it at this moment, it is kept from then on. */
-        result = transfer(restoring->mailboxes, vault, ids, count, &to, !holding.is_held, &copied, err);
+        result = transfer(restoring->mailboxes, vault, ids, count, &to, !is_held, &copied, err);
     }
-    if (result == PH_OK && holding.is_held) {
+    if (result == PH_OK && is_held) {
         size_t marked;
         result = ph_message_set_flags(restoring->mailboxes, &administrator, vault, ids, count, PH_FLAGS_ADD,
                                       PH_VAULT_RESTORED, PH_BYTES(""), &marked, err);
@@ -422,7 +420,7 @@ static int restore_some(const struct ph_mailbox *vault, const struct ph_uuid *id
     return result;
 }
 
-static int restore_picked(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+static int restore_picked(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
                           struct picked *picked, struct ph_bytes to, size_t *out_count, struct ph_error *err)
 {
     struct restoring restoring = {mailboxes, {.is_administrator = true, .by = by}, user, to, 0};
@@ -440,7 +438,7 @@ static int restore_picked(struct ph_mailboxes *mailboxes, const struct ph_by *by
     return result;
 }
 
-int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
                      const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
                      size_t *out_count, struct ph_error *err)
 {
@@ -448,7 +446,7 @@ int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, str
     return restore_picked(mailboxes, by, user, &picked, to, out_count, err);
 }
 
-int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
                         bool (*test)(const struct ph_vault_item *item, const void *ctx), const void *ctx,
                         struct ph_bytes to, size_t *out_count, struct ph_error *err)
 {
@@ -478,7 +476,7 @@ int ph_vault_expunge(const struct ph_mailbox *vault, const struct ph_uuid *ids, 
 }
 
 /* Picks the messages to purge. The holds are read last, and only if there are any such messages. */
-static int pick_unheld(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct picked *picked,
+static int pick_unheld(struct ph_mailboxes *mailboxes, struct ph_id user, struct picked *picked,
                        struct ph_error *err)
 {
     int result = ph_vault_list(mailboxes, user, pick, picked, err);
@@ -489,7 +487,7 @@ static int pick_unheld(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
     return result;
 }
 
-int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *ids,
+int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *ids,
                     size_t count, size_t *out_count, struct ph_error *err)
 {
     struct picked picked = {.ids = ids, .id_count = count};
@@ -537,7 +535,7 @@ static int purge_old(const struct ph_mailbox *vault, const struct ph_uuid *ids, 
     return result;
 }
 
-int ph_vault_purge(struct ph_mailboxes *mailboxes, struct ph_bytes user, int64_t before_ms, bool is_dry_run,
+int ph_vault_purge(struct ph_mailboxes *mailboxes, struct ph_id user, int64_t before_ms, bool is_dry_run,
                    size_t *out_count, struct ph_error *err)
 {
     struct picked picked = {.before_ms = before_ms,
@@ -568,11 +566,11 @@ static int add_folder_name(const struct ph_mailbox *mailbox, void *ctx)
     return PH_OK;
 }
 
-int ph_vault_remove_empty_folders(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+int ph_vault_remove_empty_folders(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct folder_names names = {.arena = &arena};
-    const struct ph_bytes vault = ph_hidden_user(user, PH_HIDDEN_VAULT, &arena);
+    const struct ph_id vault = ph_hidden_user(user, PH_HIDDEN_VAULT, &arena);
     int result = ph_mailbox_list(mailboxes, &administrator, vault, add_folder_name, &names, err);
     for (size_t i = 0; result == PH_OK && i < names.list.count; i++) {
         result = ph_mailbox_delete_empty(mailboxes, &administrator, vault, names.list.items[i], err);

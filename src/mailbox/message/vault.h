@@ -52,35 +52,35 @@ struct ph_vault_item {
     struct ph_bytes fields; /* of the header, as ph_summary_fields gives them; may be empty */
 };
 /* Everything in USER's vault; EACH's first result that is not PH_OK ends it. Views live during the call. */
-int ph_vault_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_vault_list(struct ph_mailboxes *mailboxes, struct ph_id user,
                   int (*each)(const struct ph_vault_item *item, void *ctx), void *ctx,
                   struct ph_error *err) PH_MUST_USE;
 /* The same without the messages that only a hold keeps there: those that were restored, or deleted more than DAYS ago. */
-int ph_vault_list_for_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, unsigned days,
+int ph_vault_list_for_user(struct ph_mailboxes *mailboxes, struct ph_id user, unsigned days,
                            int (*each)(const struct ph_vault_item *item, void *ctx), void *ctx,
                            struct ph_error *err) PH_MUST_USE;
 
 /* Puts messages back: into mailbox TO, or with an empty TO each into the one that it was deleted from; both are made where they are
  * missing. FROM: for each of IDS the mailbox whose deletion of it is meant; NULL: all. They leave the vault unless they are held.
  * *OUT_COUNT: those that are back. */
-int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
                      const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
                      size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
 /* The same for the messages that TEST accepts. */
-int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
+int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
                         bool (*test)(const struct ph_vault_item *item, const void *ctx), const void *ctx,
                         struct ph_bytes to, size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
 /* Deletes messages of the vault for good. *OUT_COUNT: those that were there. Fails as ph_holds_check_free does if there are any. */
-int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *ids,
+int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *ids,
                     size_t count, size_t *out_count, struct ph_error *err) PH_MUST_USE;
 /* The same with what was deleted before BEFORE_MS. */
-int ph_vault_purge(struct ph_mailboxes *mailboxes, struct ph_bytes user, int64_t before_ms, bool is_dry_run,
+int ph_vault_purge(struct ph_mailboxes *mailboxes, struct ph_id user, int64_t before_ms, bool is_dry_run,
                    size_t *out_count, struct ph_error *err) PH_MUST_USE;
 /* Deletes the empty folders of the vault, which would keep the names of deleted mailboxes. Only for a local store, where a concurrent
  * copy creates its folder again. */
-int ph_vault_remove_empty_folders(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_vault_remove_empty_folders(struct ph_mailboxes *mailboxes, struct ph_id user,
                                   struct ph_error *err) PH_MUST_USE;
 
 /* ---- Between vault.c and vault_limit.c ---- */
@@ -90,6 +90,6 @@ int ph_vault_expunge(const struct ph_mailbox *vault, const struct ph_uuid *ids, 
                      struct ph_error *err) PH_MUST_USE;
 /* Purges the oldest messages of USER's vault if the ADDED ones would take it over its size limit. USER was not held a moment ago.
  * A failure is logged, and does not stop the deletion. */
-void ph_vault_make_room(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *added);
+void ph_vault_make_room(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *added);
 
 #endif

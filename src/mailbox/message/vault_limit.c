@@ -32,7 +32,7 @@ struct kept {
 
 struct trimming {
     struct ph_mailboxes *mailboxes;
-    struct ph_bytes owner; /* of the vault */
+    struct ph_id owner;    /* of the vault */
     struct ph_quota limit; /* with the vault's usage */
     struct ph_arena arena;
     struct ph_bytes mailbox; /* that is being listed */
@@ -40,7 +40,7 @@ struct trimming {
     struct ph_error error;
 };
 
-static int read_limit(struct trimming *trimming, struct ph_bytes user)
+static int read_limit(struct trimming *trimming, struct ph_id user)
 {
     static const enum ph_domain_setting totals[PH_QUOTA_TYPE_COUNT] = {
         [PH_QUOTA_MESSAGES] = PH_DOMAIN_MESSAGES_LIMIT, [PH_QUOTA_OCTETS] = PH_DOMAIN_BYTES_LIMIT};
@@ -50,8 +50,8 @@ static int read_limit(struct trimming *trimming, struct ph_bytes user)
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         uint64_t max = trimming->limit.max[type];
         if (max == PH_QUOTA_UNLIMITED && mailboxes->accounts != NULL) {
-            const uint64_t total =
-                ph_domain_setting_get(mailboxes->accounts, ph_grant_domain_of(user), totals[type]);
+            const uint64_t total = ph_domain_setting_get(
+                mailboxes->accounts, ph_grant_domain_of(ph_owner_address(mailboxes, user)), totals[type]);
             max = total == PH_DOMAIN_UNSET ? max : total;
         }
         /* A quota of 0 only stops new mail, and must not empty the vault. */
@@ -147,7 +147,7 @@ static int purge(struct trimming *trimming, size_t count, size_t *purged)
     return result;
 }
 
-void ph_vault_make_room(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *added)
+void ph_vault_make_room(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *added)
 {
     if (mailboxes->vault_quota_percent == 0 || added->messages == 0 || !ph_quota_is_in_use(mailboxes)) {
         return;
@@ -171,7 +171,7 @@ void ph_vault_make_room(struct ph_mailboxes *mailboxes, struct ph_bytes user, co
     if (count > 0 || result != PH_OK) {
         struct ph_log_line line;
         ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "vault-trimmed");
-        ph_log_bytes(&line, "user", user);
+        ph_log_bytes(&line, "user", ph_owner_address(mailboxes, user));
         ph_log_u64(&line, "messages", purged);
         if (result != PH_OK) {
             ph_log_error(&line, &trimming.error);

@@ -43,7 +43,7 @@ static int show_held(const struct ph_vault_item *item, void *ctx)
     return is_shown ? showing->each(item, showing->ctx) : result;
 }
 
-int ph_vault_list_for_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, unsigned days,
+int ph_vault_list_for_user(struct ph_mailboxes *mailboxes, struct ph_id user, unsigned days,
                            int (*each)(const struct ph_vault_item *item, void *ctx), void *ctx,
                            struct ph_error *err)
 {

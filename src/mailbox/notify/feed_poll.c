@@ -94,7 +94,7 @@ static int add_folder(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct snapshot *snapshot = ctx;
     struct folder folder = {.mailbox = *mailbox};
-    folder.mailbox.user = ph_arena_bytes(&snapshot->arena, mailbox->user);
+    folder.mailbox.user = ph_id_copy(&snapshot->arena, mailbox->user);
     folder.mailbox.name = ph_arena_bytes(&snapshot->arena, mailbox->name);
     ph_array_push(&snapshot->folders, folder);
     return 0;
@@ -300,7 +300,7 @@ void ph_feed_poll_run(struct ph_feed_poll *poll)
     /* At every second call of the timer. */
     const bool is_due =
         age_us >= ph_feed_poll_interval_ms(poll) * UINT64_C(1500) &&
-        !ph_notifier_covers(poll->mailboxes, poll->epoch, age_us, ph_hash_bytes(poll->access.user));
+        !ph_notifier_covers(poll->mailboxes, poll->epoch, age_us, ph_hash_bytes(poll->access.user.text));
     if (is_due) {
         poll->polled_us = now_us;
         poll->epoch = ph_notifier_epoch(poll->mailboxes);
@@ -325,7 +325,7 @@ void ph_feed_poll_filter(struct ph_feed_poll *poll, struct ph_feed_news *news)
     news->mailbox_count = kept;
 }
 
-int ph_feed_poll_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_feed *feed,
+int ph_feed_poll_new(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_feed *feed,
                      const struct ph_metadata_rules *metadata, struct ph_feed_poll **out_poll,
                      struct ph_error *err)
 {
@@ -337,8 +337,8 @@ int ph_feed_poll_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, struc
     poll->mailboxes = mailboxes;
     poll->feed = feed;
     poll->metadata = metadata;
-    poll->user = ph_bytes_dup(user);
-    poll->access.user = ph_bytes_str(poll->user);
+    poll->user = ph_bytes_dup(user.text);
+    poll->access.user = ph_id_stored(ph_bytes_str(poll->user));
     poll->polled_us = ph_mono_us(mailboxes->clock);
     poll->epoch = ph_notifier_epoch(mailboxes);
     ph_feed_omit_names(feed);

@@ -10,6 +10,7 @@
 #ifndef PH_MAILBOX_NOTIFY_FEED_POLL_H
 #define PH_MAILBOX_NOTIFY_FEED_POLL_H
 
+#include "base/id.h"
 #include "mailbox/feed.h"
 #include "mailbox/tree/metadata.h"
 
@@ -17,7 +18,7 @@ struct ph_feed_poll;
 
 /* Takes the first snapshot. FEED already watches its mailboxes. FEED and METADATA are borrowed; without METADATA no entries are
  * compared. *OUT_POLL is NULL if this process sees all changes. */
-int ph_feed_poll_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_feed *feed,
+int ph_feed_poll_new(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_feed *feed,
                      const struct ph_metadata_rules *metadata, struct ph_feed_poll **out_poll,
                      struct ph_error *err) PH_MUST_USE;
 void ph_feed_poll_free(struct ph_feed_poll **poll);

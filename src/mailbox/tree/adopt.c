@@ -93,7 +93,7 @@ static int apply_uid_validity(struct ph_mailboxes *mailboxes, const struct ph_ma
     struct ph_plan announcement;
     ph_plan_init(&announcement, plan->arena);
     ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &announcement,
-                             PH_ACCOUNT_VALIDITY_CHANGED, row->user);
+                             PH_ACCOUNT_VALIDITY_CHANGED, row->user.text);
     struct ph_error ignored = {0};
     const int announced = announcement.count > 0
                               ? ph_db_apply(mailboxes->db, &announcement, result == PH_OK ? err : &ignored)
@@ -150,7 +150,7 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
                : result;
 }
 
-static int adopt(struct adopting *a, struct ph_bytes user, struct ph_bytes name, bool is_dry,
+static int adopt(struct adopting *a, struct ph_id user, struct ph_bytes name, bool is_dry,
                  struct ph_arena *arena, struct ph_error *err)
 {
     int result = ph_mailbox_find_now(a->mailboxes, user, name, &a->row, &a->exists, err);
@@ -188,7 +188,7 @@ int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mail
     return result;
 }
 
-int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                      struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, unsigned flags,
                      struct ph_arena *arena, struct ph_adoption *out_adoption, struct ph_error *err)
 {
@@ -216,7 +216,7 @@ int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *acc
         return result;
     }
     *out_adoption = (struct ph_adoption){
-        .mailbox = {a.row.id, ph_arena_bytes(arena, user), canonical, a.row.uid_validity},
+        .mailbox = {a.row.id, ph_id_copy(arena, user), canonical, a.row.uid_validity},
         .exists = a.exists,
         .keeps_uids = uid_validity != 0 && !a.was_renewed && (!a.exists || a.is_empty || a.is_same),
     };

@@ -29,7 +29,7 @@ enum {
 };
 
 /* UID_VALIDITY 0: the source knows no UIDs; the mailbox is only made. */
-int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                      struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, unsigned flags,
                      struct ph_arena *arena, struct ph_adoption *out_adoption,
                      struct ph_error *err) PH_MUST_USE;

@@ -41,7 +41,7 @@ static struct ph_adoption adopt(struct ph_test_mail *mail, const char *name, uin
 {
     struct ph_error err = {0};
     struct ph_adoption adoption;
-    if (ph_mailbox_adopt(mail->mailboxes, &ph_test_mail_administrator, ph_bytes_str(ALICE),
+    if (ph_mailbox_adopt(mail->mailboxes, &ph_test_mail_administrator, ph_id_stored(ph_bytes_str(ALICE)),
                          ph_bytes_str(name), uid_validity, uid_next, is_dry, &mail->arena, &adoption,
                          &err) != PH_OK) {
         fail_msg("%s", err.text);
@@ -252,8 +252,9 @@ static void test_a_bad_name_is_refused(void **state)
     struct ph_test_mail *mail = *state;
     struct ph_error err = {0};
     struct ph_adoption adoption;
-    assert_int_equal(ph_mailbox_adopt(mail->mailboxes, &ph_test_mail_administrator, ph_bytes_str(ALICE),
-                                      PH_BYTES("a..b"), 1, 1, false, &mail->arena, &adoption, &err),
+    assert_int_equal(ph_mailbox_adopt(mail->mailboxes, &ph_test_mail_administrator,
+                                      ph_id_stored(ph_bytes_str(ALICE)), PH_BYTES("a..b"), 1, 1, false,
+                                      &mail->arena, &adoption, &err),
                      PH_EINVALID);
 }
 
@@ -331,8 +332,8 @@ static void test_a_deleted_mailbox_forgets_its_imports(void **state)
     ph_plan_init(&plan, &mail->arena);
     ph_store_imported_add(&plan, &adoption.mailbox.id, key, &other);
     assert_int_equal(ph_db_apply(mail->store.db, &plan, &err), PH_ECONFLICT);
-    assert_int_equal(ph_mailbox_delete(mail->mailboxes, &ph_test_mail_administrator, ph_bytes_str(ALICE),
-                                       PH_BYTES("Work"), &err),
+    assert_int_equal(ph_mailbox_delete(mail->mailboxes, &ph_test_mail_administrator,
+                                       ph_id_stored(ph_bytes_str(ALICE)), PH_BYTES("Work"), &err),
                      PH_OK);
     assert_int_equal(ph_store_imported_get(mail->store.db, &adoption.mailbox.id, key, &found, &err),
                      PH_ENOTFOUND);

@@ -5,7 +5,7 @@
  *     &ID    "TIME HASH"                the account has this mailbox; HASH is of its name
  *     &ID-   "TIME UIDVALIDITY NAME"    it was closed
  *
- * The owner of a catalog is the account's key, with the suffix of a hidden user (mailbox/hidden.h).
+ * The owner of a catalog is the account's id, or that of a hidden user (mailbox/hidden.h).
  */
 #ifndef PH_MAILBOX_TREE_CATALOG_PRIVATE_H
 #define PH_MAILBOX_TREE_CATALOG_PRIVATE_H
@@ -34,29 +34,22 @@ struct ph_catalog_entry {
     bool is_resolved;     /* its own row has been read in this round */
 };
 
-/* Returns NAME, a key or an account's name, with the suffix that USER has. */
-struct ph_bytes ph_catalog_with_suffix(struct ph_bytes name, struct ph_bytes user, struct ph_arena *arena);
-/* IS_FOR_REMOVAL: if the name is vacant, the catalog is that of the removed account, not of the next one. */
-struct ph_bytes ph_catalog_owner_of(const struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                                    bool is_for_removal, struct ph_arena *arena);
-bool ph_catalog_is_unclaimed(const struct ph_mailboxes *mailboxes, struct ph_bytes user);
 uint64_t ph_catalog_hash(struct ph_bytes name);
 
 /* Adds what RECORD says to ENTRY. Returns false if it is malformed. */
 bool ph_catalog_parse(const struct ph_record_entry *record, struct ph_arena *arena,
                       struct ph_catalog_entry *entry);
-int ph_catalog_get(struct ph_db *db, struct ph_bytes owner, const struct ph_uuid *id, struct ph_arena *arena,
+int ph_catalog_get(struct ph_db *db, struct ph_id user, const struct ph_uuid *id, struct ph_arena *arena,
                    struct ph_catalog_entry *out_entry, struct ph_error *err) PH_MUST_USE;
-void ph_catalog_put(const struct ph_mailboxes *mailboxes, struct ph_bytes owner,
-                    const struct ph_mailbox_row *row, struct ph_plan *plan);
-void ph_catalog_put_closed(const struct ph_mailboxes *mailboxes, struct ph_bytes owner,
-                           const struct ph_mailbox_row *row, struct ph_plan *plan);
-void ph_catalog_remove_closed(struct ph_bytes owner, const struct ph_uuid *id, struct ph_plan *plan);
+
+void ph_catalog_put_closed(const struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                           struct ph_plan *plan);
+void ph_catalog_remove_closed(struct ph_id user, const struct ph_uuid *id, struct ph_plan *plan);
 /* Removes what there is of ENTRY. */
-void ph_catalog_remove(struct ph_bytes owner, const struct ph_catalog_entry *entry, struct ph_plan *plan);
+void ph_catalog_remove(struct ph_id user, const struct ph_catalog_entry *entry, struct ph_plan *plan);
 
 /* Ends ENTRY, which is closed or has no own row. If it has messages, it is reopened without a name, and the result is 1. */
-int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes owner,
-                      const struct ph_catalog_entry *entry, struct ph_error *err) PH_MUST_USE;
+int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_catalog_entry *entry,
+                      struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -10,7 +10,6 @@
 
 #include <stdlib.h>
 
-#include "account/identity.h"
 #include "base/array.h"
 #include "base/local.h"
 #include "base/mem.h"
@@ -19,8 +18,8 @@
 #include "mailbox/changes/log.h"
 #include "mailbox/hidden.h"
 #include "mailbox/news.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/subscriptions.h"
-#include "mailbox/user/move.h"
 #include "net/pool.h"
 
 enum { ROUNDS_MAX = 6, PAUSE_US = 50 * 1000, FINISHED_MAX = 8 };
@@ -35,8 +34,7 @@ struct nameless {
 
 struct ph_catalog {
     struct ph_mailboxes *mailboxes;
-    struct ph_bytes user;
-    struct ph_bytes owner;
+    struct ph_id user;
     const struct ph_uuid *suspect;
     struct ph_db_read reads[PH_CATALOG_READS];
     size_t read_count;
@@ -56,28 +54,26 @@ struct ph_catalog {
 
 /* ---- Reading ---- */
 
-static struct ph_catalog *begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_stmt_id names,
-                                bool is_for_removal)
+static struct ph_catalog *begin(struct ph_mailboxes *mailboxes, struct ph_id user, ph_stmt_id names)
 {
     struct ph_catalog *catalog = ph_zalloc(sizeof *catalog);
-    const struct ph_value param = ph_text(user);
+    const struct ph_value param = ph_text(user.text);
     catalog->mailboxes = mailboxes;
     catalog->user = user;
     ph_arena_init(&catalog->arena, 0);
     catalog->reads[catalog->read_count++] =
         (struct ph_db_read){names, 1, ph_arena_copy(&catalog->arena, &param, sizeof param)};
     if (mailboxes->caps.has_catalog) {
-        catalog->owner = ph_catalog_owner_of(mailboxes, user, is_for_removal, &catalog->arena);
-        catalog->reads[catalog->read_count++] = ph_records_read(
-            PH_RECORD_CATALOG, catalog->owner, PH_BYTES(PH_RECORD_CATALOG_MARK), &catalog->arena);
+        catalog->reads[catalog->read_count++] =
+            ph_records_read(PH_RECORD_CATALOG, user, PH_BYTES(PH_RECORD_CATALOG_MARK), &catalog->arena);
     }
     return catalog;
 }
 
-struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_stmt_id names,
+struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_id user, ph_stmt_id names,
                                     struct ph_db_read out_reads[PH_CATALOG_READS], size_t *out_count)
 {
-    struct ph_catalog *catalog = begin(mailboxes, user, names, false);
+    struct ph_catalog *catalog = begin(mailboxes, user, names);
     memcpy(out_reads, catalog->reads, catalog->read_count * sizeof *out_reads);
     *out_count = catalog->read_count;
     return catalog;
@@ -167,42 +163,6 @@ static void match(struct ph_catalog *catalog)
 
 /* ---- What is wrong ---- */
 
-static bool is_moving(const struct ph_catalog *catalog)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(catalog->mailboxes);
-    const struct ph_bytes account = ph_hidden_account(catalog->user);
-    return states != NULL && (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, account, NULL, NULL) ||
-                              ph_account_state_get(states, PH_ACCOUNT_MOVING_FROM, account, NULL, NULL));
-}
-
-static bool is_unclaimed(const struct ph_catalog *catalog)
-{
-    return ph_catalog_is_unclaimed(catalog->mailboxes, catalog->user);
-}
-
-static bool was_given_up(const struct ph_catalog *catalog)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(catalog->mailboxes);
-    return states != NULL &&
-           ph_account_state_get(states, PH_ACCOUNT_HOLDERS, ph_hidden_account(catalog->user), NULL, NULL);
-}
-
-/* Reports whether this account once had the name USER. */
-static bool had_name(struct ph_catalog *catalog, struct ph_bytes user)
-{
-    struct ph_former_holders former = {.count = 0};
-    if (ph_mailboxes_account_states(catalog->mailboxes) != NULL) {
-        ph_identity_former(ph_mailboxes_account_states(catalog->mailboxes), ph_hidden_account(user),
-                           &catalog->arena, &former);
-    }
-    for (unsigned i = 0; i < former.count; i++) {
-        if (ph_bytes_eq(ph_catalog_with_suffix(former.keys[i], user, &catalog->arena), catalog->owner)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool is_suspect(const struct ph_catalog *catalog, const struct ph_catalog_entry *entry)
 {
     return catalog->suspect != NULL && ph_uuid_eq(catalog->suspect, &entry->id);
@@ -264,7 +224,7 @@ static void give_name(struct ph_catalog *catalog, const struct ph_mailbox_row *o
         row.name = ph_catalog_spare_name(row.name, &row.id, &catalog->arena);
     }
     const bool is_renamed = !ph_bytes_eq(row.name, own->name);
-    if (is_renamed || !ph_bytes_eq(row.user, own->user)) {
+    if (is_renamed || !ph_id_eq(row.user, own->user)) {
         ph_store_mailbox_set_by_id_at(&catalog->plan, &row, written_us + 1);
     }
     if (is_renamed && !ph_hidden_is(row.user)) {
@@ -285,23 +245,8 @@ static void resolve_unknown(struct ph_catalog *catalog, const struct ph_catalog_
         ph_store_mailbox_set_by_id(&catalog->plan, named);
     }
     if (!entry->is_listed || !entry->has_listed_name) {
-        ph_catalog_put(catalog->mailboxes, catalog->owner, named, &catalog->adoptions);
+        ph_catalog_add(catalog->mailboxes, named, &catalog->adoptions);
     }
-}
-
-/* A write that outlasted a rename or a removal can put an earlier account's mailbox into the index of the next holder of its name. */
-static int check_foreign(struct ph_catalog *catalog, const struct ph_catalog_entry *entry,
-                         const struct ph_mailbox_row *own, bool *out_is_foreign, struct ph_error *err)
-{
-    *out_is_foreign = own != NULL && !ph_bytes_eq(own->user, catalog->user) &&
-                      !had_name(catalog, own->user) && !catalog->mailboxes->caps.has_james_names;
-    if (*out_is_foreign || entry->is_listed || !was_given_up(catalog)) {
-        return PH_OK;
-    }
-    const struct ph_mailbox_row row = {.id = entry->id, .user = catalog->user};
-    const int result = ph_catalog_is_foreign(catalog->mailboxes, &row, catalog->user, err);
-    *out_is_foreign = result == 1;
-    return result == 1 ? PH_OK : result;
 }
 
 /* Plans what makes the index agree with the own row of ENTRY. */
@@ -310,18 +255,16 @@ static int resolve(struct ph_catalog *catalog, struct ph_catalog_entry *entry, s
     struct ph_mailbox_row own = {.id = entry->id};
     uint64_t written_us = 0;
     struct ph_error cause = {0};
-    bool is_foreign = false;
-    int result =
+    const int result =
         ph_store_mailbox_get_dated(catalog->mailboxes->db, &catalog->arena, &own, &written_us, &cause);
     const bool has_own = result == PH_OK;
     entry->is_resolved = true;
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return ph_fail(err, result, "%s", cause.text);
     }
-    result = check_foreign(catalog, entry, has_own ? &own : NULL, &is_foreign, err);
     const struct ph_mailbox_row *first = find_name(catalog, &entry->id, PH_BYTES(""));
     const struct ph_mailbox_row *named = has_own ? find_name(catalog, &entry->id, own.name) : NULL;
-    if (result != PH_OK || is_foreign) {
+    if (has_own && !ph_id_eq(own.user, catalog->user) && !catalog->mailboxes->caps.has_james_names) {
         (void)remove_names(catalog, &entry->id, NULL);
     } else if (first != NULL && (!has_own || (named == NULL && catalog->mailboxes->caps.has_james_names))) {
         resolve_unknown(catalog, entry, first);
@@ -331,15 +274,13 @@ static int resolve(struct ph_catalog *catalog, struct ph_catalog_entry *entry, s
         (void)remove_names(catalog, &entry->id, named);
         if (named == NULL) {
             ph_array_push(&catalog->nameless, (struct nameless){own, written_us, first == NULL});
-        } else if (!ph_bytes_eq(own.user, catalog->user) && !catalog->mailboxes->caps.has_james_names) {
-            ph_store_mailbox_set_by_id_at(&catalog->plan, named, written_us + 1);
         } else if (!entry->is_listed) {
-            ph_catalog_put(catalog->mailboxes, catalog->owner, named, &catalog->adoptions);
+            ph_catalog_add(catalog->mailboxes, named, &catalog->adoptions);
         } else if (entry->name_hash != ph_catalog_hash(own.name)) {
             ph_array_push(&catalog->disputed, *named);
         }
     }
-    return result;
+    return PH_OK;
 }
 
 /* The mailbox that has a wanted name in the index may have been renamed. The name is then freed, and given in the next round. */
@@ -366,7 +307,6 @@ static int give_names(struct ph_catalog *catalog, struct ph_error *err)
 
 static int examine(struct ph_catalog *catalog, struct ph_error *err)
 {
-    const bool may_adopt = !was_given_up(catalog) || catalog->mailboxes->caps.has_james_names;
     int result = PH_OK;
     ph_plan_init(&catalog->plan, &catalog->arena);
     ph_plan_init(&catalog->adoptions, &catalog->arena);
@@ -379,7 +319,7 @@ static int examine(struct ph_catalog *catalog, struct ph_error *err)
         if (entry->is_closed) {
             (void)(entry->name_count > 0 && remove_names(catalog, &entry->id, NULL));
         } else if (entry->name_count != 1 || is_suspect(catalog, entry) ||
-                   (entry->is_listed ? !entry->has_listed_name : !may_adopt)) {
+                   (entry->is_listed && !entry->has_listed_name)) {
             result = resolve(catalog, entry, err);
             entry->is_listed = true;
         }
@@ -389,7 +329,7 @@ static int examine(struct ph_catalog *catalog, struct ph_error *err)
         const struct ph_catalog_entry *entry =
             find_entry(catalog, catalog->entries.count, &catalog->names.items[i].id);
         if (!entry->is_listed && !entry->is_closed) {
-            ph_catalog_put(catalog->mailboxes, catalog->owner, &catalog->names.items[i], &catalog->adoptions);
+            ph_catalog_add(catalog->mailboxes, &catalog->names.items[i], &catalog->adoptions);
         }
     }
     return result;
@@ -406,8 +346,7 @@ static int finish_overdue(struct ph_catalog *catalog)
     for (size_t i = 0; result == PH_OK && count < FINISHED_MAX && i < catalog->entries.count; i++) {
         const struct ph_catalog_entry *entry = &catalog->entries.items[i];
         if (entry->closed_s != 0 && entry->closed_s + PH_CATALOG_OVERDUE_SECONDS < now_s) {
-            result = ph_catalog_finish(catalog->mailboxes, catalog->user, catalog->owner, entry,
-                                       &(struct ph_error){0});
+            result = ph_catalog_finish(catalog->mailboxes, catalog->user, entry, &(struct ph_error){0});
             count++;
         }
     }
@@ -424,18 +363,13 @@ static int read_and_examine(struct ph_catalog *catalog, bool is_everywhere, stru
     return result;
 }
 
-/* A server that does not know of a user's rename yet would take the moved mailboxes for lost ones. */
 static int look_again(struct ph_catalog *catalog, struct ph_error *err)
 {
-    struct ph_mailboxes *mailboxes = catalog->mailboxes;
     ph_pool_pause(PAUSE_US);
-    int result = read_and_examine(catalog, true, err);
-    result = result == PH_EUNAVAILABLE && ph_db_may_lag(mailboxes->db) ? read_and_examine(catalog, false, err)
-                                                                       : result;
-    if (result == PH_OK && ph_mailboxes_account_states(mailboxes) != NULL && catalog->plan.count > 0) {
-        result = ph_account_states_poll(ph_mailboxes_account_states(mailboxes), err);
-    }
-    return result;
+    const int result = read_and_examine(catalog, true, err);
+    return result == PH_EUNAVAILABLE && ph_db_may_lag(catalog->mailboxes->db)
+               ? read_and_examine(catalog, false, err)
+               : result;
 }
 
 static int apply(struct ph_catalog *catalog, struct ph_error *err)
@@ -449,12 +383,6 @@ static int apply(struct ph_catalog *catalog, struct ph_error *err)
     catalog->reveals_mail = false;
     ph_mailboxes_forget_user(mailboxes, catalog->user);
     return result;
-}
-
-static bool has_same_owner(struct ph_catalog *catalog, struct ph_bytes owner)
-{
-    return !is_moving(catalog) &&
-           ph_bytes_eq(owner, ph_catalog_owner_of(catalog->mailboxes, catalog->user, false, &catalog->arena));
 }
 
 /* The catalog's name may be the only sign of a rename whose own row has not replicated yet. So it is replaced only if all datacenters
@@ -472,59 +400,38 @@ static void adopt_disputed(struct ph_catalog *catalog)
             (void)ph_db_set_everywhere(was_everywhere);
         }
         if (result == PH_OK && ph_bytes_eq(own.name, named->name)) {
-            ph_catalog_put(catalog->mailboxes, catalog->owner, named, &catalog->adoptions);
+            ph_catalog_add(catalog->mailboxes, named, &catalog->adoptions);
         }
-    }
-}
-
-/* A server that was frozen may have read the index of the name's next holder. After a failure, the next listing tries again. */
-static void apply_adoptions(struct ph_catalog *catalog)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(catalog->mailboxes);
-    struct ph_error ignored = {0};
-    if (catalog->adoptions.count > 0 &&
-        (states == NULL || ph_account_states_poll(states, &ignored) == PH_OK) &&
-        has_same_owner(catalog, catalog->owner)) {
-        (void)!ph_db_apply(catalog->mailboxes->db, &catalog->adoptions, &ignored);
     }
 }
 
 /* Starts from rows that have been read and matched. */
 static int settle(struct ph_catalog *catalog, struct ph_error *err)
 {
-    const struct ph_bytes owner =
-        ph_catalog_owner_of(catalog->mailboxes, catalog->user, false, &catalog->arena);
-    if (is_moving(catalog) || is_unclaimed(catalog)) {
-        return PH_OK;
-    }
     PH_TRY(examine(catalog, err));
     for (unsigned round = 0; round < ROUNDS_MAX; round++) {
         if (catalog->plan.count == 0 && finish_overdue(catalog) == PH_OK) {
             break;
         }
         PH_TRY(look_again(catalog, err));
-        if (!has_same_owner(catalog, owner)) {
-            return PH_OK;
-        }
         if (catalog->plan.count > 0) {
             PH_TRY(apply(catalog, err));
             PH_TRY(read_and_examine(catalog, false, err));
         }
     }
     adopt_disputed(catalog);
-    apply_adoptions(catalog);
+    if (catalog->adoptions.count > 0) { /* after a failure, the next listing tries again */
+        (void)!ph_db_apply(catalog->mailboxes->db, &catalog->adoptions, &(struct ph_error){0});
+    }
     return PH_OK;
 }
 
 static int visit(const struct ph_catalog *catalog, ph_catalog_visitor *each, void *ctx)
 {
-    const bool has_rival = is_unclaimed(catalog);
     for (size_t i = 0; each != NULL && i < catalog->names.count; i++) {
         const struct ph_catalog_entry *entry =
             find_entry(catalog, catalog->entries.count, &catalog->names.items[i].id);
-        PH_TRY(entry != NULL && (entry->is_closed || (has_rival && !entry->is_listed))
-                   ? PH_OK
-                   : each(&catalog->names.items[i], ctx));
+        PH_TRY(entry != NULL && entry->is_closed ? PH_OK : each(&catalog->names.items[i], ctx));
     }
     return PH_OK;
 }
@@ -560,20 +467,20 @@ int ph_catalog_end(struct ph_catalog **catalog, int result, ph_catalog_visitor *
     return result;
 }
 
-int ph_catalog_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_catalog_visitor *each, void *ctx,
+int ph_catalog_list(struct ph_mailboxes *mailboxes, struct ph_id user, ph_catalog_visitor *each, void *ctx,
                     struct ph_error *err)
 {
     if (!mailboxes->caps.has_catalog) {
         return ph_store_mailbox_list(mailboxes->db, user, each, ctx, err);
     }
-    struct ph_catalog *catalog = begin(mailboxes, user, PH_STMT_MAILBOX_PATH_LIST, false);
+    struct ph_catalog *catalog = begin(mailboxes, user, PH_STMT_MAILBOX_PATH_LIST);
     return ph_catalog_end(&catalog, read_rows(catalog, err), each, ctx, err);
 }
 
-int ph_catalog_list_for_removal(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                                ph_catalog_visitor *each, void *ctx, struct ph_error *err)
+int ph_catalog_list_for_removal(struct ph_mailboxes *mailboxes, struct ph_id user, ph_catalog_visitor *each,
+                                void *ctx, struct ph_error *err)
 {
-    struct ph_catalog *catalog = begin(mailboxes, user, PH_STMT_MAILBOX_PATH_LIST, true);
+    struct ph_catalog *catalog = begin(mailboxes, user, PH_STMT_MAILBOX_PATH_LIST);
     const bool was_everywhere = ph_db_set_everywhere(true);
     int result = read_rows(catalog, err);
     (void)ph_db_set_everywhere(was_everywhere);
@@ -589,13 +496,13 @@ int ph_catalog_list_for_removal(struct ph_mailboxes *mailboxes, struct ph_bytes 
     return result;
 }
 
-int ph_catalog_settle(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *suspect,
+int ph_catalog_settle(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *suspect,
                       struct ph_error *err)
 {
     if (!mailboxes->caps.has_catalog) {
         return PH_OK;
     }
-    struct ph_catalog *catalog = begin(mailboxes, user, PH_STMT_MAILBOX_PATH_LIST, false);
+    struct ph_catalog *catalog = begin(mailboxes, user, PH_STMT_MAILBOX_PATH_LIST);
     catalog->suspect = suspect;
     return ph_catalog_end(&catalog, read_rows(catalog, err), NULL, NULL, err);
 }
@@ -609,29 +516,9 @@ int ph_catalog_verify(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
     PH_LOCAL_ARENA(arena);
     const int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, err);
     if (result == PH_ENOTFOUND ||
-        (result == PH_OK && (!ph_bytes_eq(own.user, row->user) || !ph_bytes_eq(own.name, row->name)))) {
+        (result == PH_OK && (!ph_id_eq(own.user, row->user) || !ph_bytes_eq(own.name, row->name)))) {
         PH_TRY(ph_catalog_settle(mailboxes, row->user, &row->id, err));
         return 1;
     }
     return result;
-}
-
-int ph_catalog_check_holder(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                            struct ph_error *err)
-{
-    if (ph_catalog_count_former_holders(mailboxes, row->user) == 0) {
-        return PH_OK;
-    }
-    if (ph_identity_is_vacant(ph_mailboxes_account_states(mailboxes), ph_hidden_account(row->user))) {
-        return 1; /* a removal or a rename may still need the row */
-    }
-    PH_LOCAL_ARENA(arena);
-    struct ph_catalog_entry entry;
-    PH_TRY(ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena), &row->id,
-                          &arena, &entry, err));
-    if (entry.is_listed || entry.is_closed) {
-        return PH_OK;
-    }
-    PH_TRY(ph_catalog_settle(mailboxes, row->user, NULL, err));
-    return 1;
 }

@@ -3,7 +3,7 @@
  * Which mailboxes an account has, and under which names (docs/adr/0030-mailbox-catalog.md).
  *
  * On Cassandra, a mailbox's own row is the truth about its name and owner. The account's catalog lists the ids of its mailboxes
- * under its permanent key, so two servers never overwrite each other there. mailboxPathV3 is only an index by name. Every listing
+ * under its id, so two servers never overwrite each other there. mailboxPathV3 is only an index by name. Every listing
  * reads both, and corrects the index from the own rows where they disagree. If two mailboxes share a name, the one in the index
  * keeps it, and the other gets a suffix from its id.
  *
@@ -25,17 +25,17 @@ typedef int ph_catalog_visitor(const struct ph_mailbox_row *row, void *ctx);
 /* ---- Reading ---- */
 
 /* Lists all mailboxes of USER by name. */
-int ph_catalog_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_catalog_visitor *each, void *ctx,
+int ph_catalog_list(struct ph_mailboxes *mailboxes, struct ph_id user, ph_catalog_visitor *each, void *ctx,
                     struct ph_error *err) PH_MUST_USE;
 /* The same for an account that is being removed, or has just been. It includes the mailboxes that are closed. */
-int ph_catalog_list_for_removal(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                                ph_catalog_visitor *each, void *ctx, struct ph_error *err) PH_MUST_USE;
+int ph_catalog_list_for_removal(struct ph_mailboxes *mailboxes, struct ph_id user, ph_catalog_visitor *each,
+                                void *ctx, struct ph_error *err) PH_MUST_USE;
 
 /* ph_catalog_list as part of a larger round of reads. ph_catalog_begin sets *OUT_COUNT of OUT_READS; pass their rows to
  * ph_catalog_take. ph_catalog_end frees the listing, and returns RESULT unless that is PH_OK. */
 enum { PH_CATALOG_READS = 2 };
 struct ph_catalog;
-struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user, ph_stmt_id names,
+struct ph_catalog *ph_catalog_begin(struct ph_mailboxes *mailboxes, struct ph_id user, ph_stmt_id names,
                                     struct ph_db_read out_reads[PH_CATALOG_READS], size_t *out_count);
 int ph_catalog_take(struct ph_catalog *catalog, struct ph_rows *rows, size_t index,
                     struct ph_error *err) PH_MUST_USE;
@@ -43,25 +43,11 @@ int ph_catalog_end(struct ph_catalog **catalog, int result, ph_catalog_visitor *
                    struct ph_error *err) PH_MUST_USE;
 
 /* Corrects the index of USER. The own row of SUSPECT is read in any case; SUSPECT may be NULL. */
-int ph_catalog_settle(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *suspect,
+int ph_catalog_settle(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *suspect,
                       struct ph_error *err) PH_MUST_USE;
 /* Checks ROW, as the index has it, against its own row. Returns 1 if they differed, and the index was settled. */
 int ph_catalog_verify(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                       struct ph_error *err) PH_MUST_USE;
-
-/* A late write can put a mailbox of an earlier holder of the name USER into the index. Returns, from memory, how many holders it can
- * be from. Unless that is 0, a row of the index needs one of the next two checks. */
-unsigned ph_catalog_count_former_holders(struct ph_mailboxes *mailboxes, struct ph_bytes user);
-/* Returns 1 if the mailbox ROW belongs, or belonged, to an account that is now called neither USER nor as in ROW. */
-int ph_catalog_is_foreign(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                          struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
-/* Returns 1 if the catalog of the present holder lacks ROW. The index has then been settled: read it again, and do not cache it. */
-int ph_catalog_check_holder(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                            struct ph_error *err) PH_MUST_USE;
-
-/* PH_EUNAVAILABLE: the user of ROW is unclaimed (account/unclaimed.h), and the index has a rival's mailbox. Otherwise it reads nothing. */
-int ph_catalog_check_rival(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                           struct ph_error *err) PH_MUST_USE;
 
 /* PH_EUNAVAILABLE: ROW got its name while a datacenter did not respond. That one may have created the same mailbox for other mail. */
 int ph_catalog_check_replicated(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
@@ -84,7 +70,8 @@ int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row
 void ph_catalog_rename(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *old,
                        const struct ph_mailbox_row *new, struct ph_plan *plan);
 /* Adds to PLAN that ROW belongs to the account of its user. The next listing names it. */
-void ph_catalog_add(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_plan *plan);
+void ph_catalog_add(const struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                    struct ph_plan *plan);
 
 /* These four are for Cassandra. Closing takes the names of COUNT mailboxes of one user away, in every datacenter. */
 int ph_catalog_close(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *rows, size_t count,
@@ -100,15 +87,14 @@ int ph_catalog_closed(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
 /* ---- For repairs ---- */
 
 struct ph_catalog_owner {
-    struct ph_bytes user; /* the present name of the account; empty: it was removed */
-    bool is_listed;       /* its catalog has the mailbox */
-    bool is_closed;       /* a deletion is in progress */
+    bool is_removed; /* the id of the account has ended */
+    bool is_listed;  /* its catalog has the mailbox */
+    bool is_closed;  /* a deletion is in progress */
 };
 
-/* Finds the account of the mailbox ROW, whose own row was written at WRITTEN_US, among all that ever had the name of its user. */
+/* Finds what the account in ROW, a mailbox's own row, knows of it. */
 int ph_catalog_find_owner(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                          uint64_t written_us, struct ph_arena *arena, struct ph_catalog_owner *out_owner,
-                          struct ph_error *err) PH_MUST_USE;
+                          struct ph_catalog_owner *out_owner, struct ph_error *err) PH_MUST_USE;
 /* Gives the mailbox ID a name in its own account, if that still exists and is not deleting it. An empty one must be in its catalog. */
 int ph_catalog_recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                        struct ph_error *err) PH_MUST_USE;
@@ -118,7 +104,7 @@ int ph_catalog_recover_all(struct ph_mailboxes *mailboxes, size_t *out_count,
 /* Returns 1 if the mailbox ID was deleted with its account in the last 60 days, and has no owner now. Otherwise 0, or an error. */
 int ph_catalog_was_removed(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                            struct ph_error *err) PH_MUST_USE;
-/* Returns 1 if the mailbox ID was emptied for the next holder of a name, who has it as their INBOX. Otherwise 0, or an error. */
+/* Returns 1 if the mailbox ID was emptied by a removal, and is the INBOX of an id that is still in use. Otherwise 0, or an error. */
 int ph_catalog_is_reused_inbox(struct ph_mailboxes *mailboxes, const struct ph_uuid *id,
                                struct ph_error *err) PH_MUST_USE;
 /* Deletes a mailbox of an account that was removed, with its messages. */

@@ -24,9 +24,8 @@ int ph_catalog_close(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
     plan.is_everywhere = ph_db_may_lag(mailboxes->db);
-    const struct ph_bytes owner = ph_catalog_owner_of(mailboxes, rows[0].user, ends_account, &arena);
     for (size_t i = 0; i < count; i++) {
-        ph_catalog_put_closed(mailboxes, owner, &rows[i], &plan);
+        ph_catalog_put_closed(mailboxes, &rows[i], &plan);
         if (!ends_account) {
             ph_retired_ids_add(mailboxes, &rows[i], true, &plan);
         }
@@ -43,8 +42,7 @@ int ph_catalog_close(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row
 }
 
 /* Gives ROW its own row again, unless it still has it. Without a catalog of ids, it needs its name at once. */
-static int restore(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const struct ph_mailbox_row *row,
-                   struct ph_error *err)
+static int restore(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
 {
     struct ph_mailbox_row own = {.id = row->id};
     PH_LOCAL_ARENA(arena);
@@ -66,15 +64,15 @@ static int restore(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const 
     }
     /* A rename may not have replicated yet. Without a name in the catalog, listings read the own row until all datacenters agree. */
     own.name = ph_mailbox_name_is_inbox(own.name) ? own.name : PH_BYTES("");
-    ph_catalog_put(mailboxes, owner, &own, &plan);
-    ph_catalog_remove_closed(owner, &row->id, &plan);
+    own.user = row->user;
+    ph_catalog_add(mailboxes, &own, &plan);
+    ph_catalog_remove_closed(row->user, &row->id, &plan);
     return ph_db_apply(mailboxes->db, &plan, err);
 }
 
 int ph_catalog_reopen(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
 {
-    PH_LOCAL_ARENA(arena);
-    PH_TRY(restore(mailboxes, ph_catalog_owner_of(mailboxes, row->user, false, &arena), row, err));
+    PH_TRY(restore(mailboxes, row, err));
     return ph_catalog_settle(mailboxes, row->user, NULL, err);
 }
 
@@ -82,8 +80,8 @@ bool ph_catalog_is_open(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
 {
     PH_LOCAL_ARENA(arena);
     struct ph_catalog_entry entry;
-    const struct ph_bytes owner = ph_catalog_owner_of(mailboxes, row->user, false, &arena);
-    return ph_catalog_get(mailboxes->db, owner, &row->id, &arena, &entry, &(struct ph_error){0}) == PH_OK &&
+    return ph_catalog_get(mailboxes->db, row->user, &row->id, &arena, &entry, &(struct ph_error){0}) ==
+               PH_OK &&
            entry.is_listed && !entry.is_closed;
 }
 
@@ -98,8 +96,8 @@ static int find_empty(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, 
     return PH_OK;
 }
 
-int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes owner,
-                      const struct ph_catalog_entry *entry, struct ph_error *err)
+int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_catalog_entry *entry,
+                      struct ph_error *err)
 {
     /* An INBOX is found by its id even without a name, so it must not get another one. */
     const char *lost_name = entry->name_hash == ph_catalog_hash(PH_BYTES("INBOX")) ? "INBOX" : "Recovered";
@@ -119,20 +117,20 @@ int ph_catalog_finish(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
         result = found;
     }
     if (result == PH_OK) {
-        ph_catalog_remove(owner, entry, &plan);
+        ph_catalog_remove(user, entry, &plan);
         ph_store_import_remove_mailbox(&plan, &entry->id); /* an import may have begun during the deletion */
         PH_TRY(ph_db_apply(mailboxes->db, &plan, err));
     } else if (result == PH_ECONFLICT) {
-        PH_TRY(restore(mailboxes, owner, &row, err));
+        PH_TRY(restore(mailboxes, &row, err));
         return 1;
     }
     return result;
 }
 
-/* It has no owner, so that nothing reaches the vault or the quota of the name's next holder. */
+/* It has no owner, so that nothing reaches a vault or a quota. */
 int ph_catalog_purge(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
 {
-    const struct ph_mailbox_row row = {*id, PH_BYTES("#" PH_HIDDEN_UPLOADS), PH_BYTES("Deleted"), 0};
+    const struct ph_mailbox_row row = {*id, {PH_BYTES("#" PH_HIDDEN_UPLOADS)}, PH_BYTES("Deleted"), 0};
     const struct ph_mailbox mailbox = {row.id, row.user, row.name, row.uid_validity};
     PH_TRY(ph_store_catch_up_mailbox(mailboxes->db, id, err));
     PH_TRY(mailboxes->backend->empty_mailbox(mailboxes, &mailbox, false, err));
@@ -150,23 +148,22 @@ struct sweep {
     bool ends_account;
     size_t count;
     size_t user_len;
-    size_t owner_len;
-    struct ph_uuid ids[]; /* followed by the user and the owner */
+    struct ph_uuid ids[]; /* followed by the user's id */
 };
 
-static bool is_inbox_of(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *id)
+/* The id of a removed account stays in use in a keyspace shared with James, and after a removal that was abandoned. */
+static bool is_inbox_in_use(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *id)
 {
     struct ph_mailbox_row row;
     ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &row);
-    return ph_uuid_eq(&row.id, id);
+    return ph_uuid_eq(&row.id, id) && !ph_owner_has_ended(mailboxes, user);
 }
 
-/* Returns 1 if the mailbox ID of the removed USER has no owner. One with an own row, and the INBOX that the name derives now, may be
- * the next user's. */
-static int is_ownerless(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *id,
+/* Returns 1 if the mailbox ID of the removed USER has no owner. One with an own row is left to the repair of mailboxes. */
+static int is_ownerless(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *id,
                         struct ph_error *err)
 {
-    if (is_inbox_of(mailboxes, user, id)) {
+    if (is_inbox_in_use(mailboxes, user, id)) {
         return PH_OK;
     }
     PH_LOCAL_ARENA(arena);
@@ -176,8 +173,8 @@ static int is_ownerless(struct ph_mailboxes *mailboxes, struct ph_bytes user, co
     if (result == PH_ENOTFOUND) { /* a living account may have lost that row */
         struct ph_catalog_owner owner;
         row.user = user;
-        result = ph_catalog_find_owner(mailboxes, &row, 0, &arena, &owner, err);
-        result = result == PH_OK && (!owner.is_listed || owner.is_closed || owner.user.len == 0) ? 1 : result;
+        result = ph_catalog_find_owner(mailboxes, &row, &owner, err);
+        result = result == PH_OK && (!owner.is_listed || owner.is_closed || owner.is_removed) ? 1 : result;
     }
     (void)ph_db_set_everywhere(was_everywhere);
     return result;
@@ -193,40 +190,35 @@ static struct ph_bytes removal_key(const struct ph_uuid *id, struct ph_arena *ar
 int ph_catalog_was_removed(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    struct ph_bytes user = {0};
-    PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_UNLISTED, PH_BYTES(""), removal_key(id, &arena), &arena,
-                         &user, err));
-    return user.len == 0 ? PH_OK : is_ownerless(mailboxes, user, id, err);
+    struct ph_id user = {0};
+    PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_UNLISTED, PH_NO_ID, removal_key(id, &arena), &arena,
+                         &user.text, err));
+    return !ph_id_is_set(user) ? PH_OK : is_ownerless(mailboxes, user, id, err);
 }
 
 int ph_catalog_is_reused_inbox(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    struct ph_bytes user = {0};
-    PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_UNLISTED, PH_BYTES(""), removal_key(id, &arena), &arena,
-                         &user, err));
-    return user.len > 0 && is_inbox_of(mailboxes, user, id) ? 1 : 0;
+    struct ph_id user = {0};
+    PH_TRY(ph_record_get(mailboxes->db, PH_RECORD_UNLISTED, PH_NO_ID, removal_key(id, &arena), &arena,
+                         &user.text, err));
+    return ph_id_is_set(user) && is_inbox_in_use(mailboxes, user, id) ? 1 : 0;
 }
 
 static int sweep_one(const struct sweep *sweep, const struct ph_uuid *id, struct ph_arena *arena,
                      struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = sweep->mailboxes;
-    const struct ph_bytes user = ph_bytes_of(sweep->ids + sweep->count, sweep->user_len);
-    const struct ph_bytes owner = ph_bytes_of(user.ptr + user.len, sweep->owner_len);
+    const struct ph_id user = ph_id_stored(ph_bytes_of(sweep->ids + sweep->count, sweep->user_len));
     struct ph_catalog_entry entry;
     if (sweep->ends_account) {
         int result = find_empty(mailboxes, id, err);
         result = result == PH_ECONFLICT ? is_ownerless(mailboxes, user, id, err) : result;
         return result == 1 ? ph_catalog_purge(mailboxes, id, err) : result;
     }
-    /* After a rename of the user, a listing does it. */
-    if (!ph_bytes_eq(owner, ph_catalog_owner_of(mailboxes, user, false, arena))) {
-        return PH_OK;
-    }
-    int result = ph_catalog_get(mailboxes->db, owner, id, arena, &entry, err);
+    int result = ph_catalog_get(mailboxes->db, user, id, arena, &entry, err);
     if (result == PH_OK && entry.is_closed) {
-        result = ph_catalog_finish(mailboxes, user, owner, &entry, err);
+        result = ph_catalog_finish(mailboxes, user, &entry, err);
     }
     return result == 1 ? ph_catalog_settle(mailboxes, user, NULL, err) : result;
 }
@@ -253,9 +245,8 @@ int ph_catalog_closed(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
-    const struct ph_bytes user = rows[0].user;
-    const struct ph_bytes owner = ph_catalog_owner_of(mailboxes, user, ends_account, &arena);
-    const size_t bytes = sizeof(struct sweep) + (count * sizeof(struct ph_uuid)) + user.len + owner.len;
+    const struct ph_id user = rows[0].user;
+    const size_t bytes = sizeof(struct sweep) + (count * sizeof(struct ph_uuid)) + user.text.len;
     struct sweep *sweep = ph_alloc(bytes);
     *sweep = (struct sweep){
         .retry = {.attempt = attempt, .what = "complete the deletion of a mailbox", .bytes = bytes},
@@ -263,22 +254,20 @@ int ph_catalog_closed(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
         .due_us = ph_after_ms(PH_CATALOG_WRITE_SECONDS * UINT64_C(1000)),
         .ends_account = ends_account,
         .count = count,
-        .user_len = user.len,
-        .owner_len = owner.len};
+        .user_len = user.text.len};
     for (size_t i = 0; i < count; i++) {
         sweep->ids[i] = rows[i].id;
-        ph_catalog_remove(owner,
+        ph_catalog_remove(user,
                           &(struct ph_catalog_entry){
                               .id = rows[i].id, .is_listed = ends_account, .is_closed = ends_account},
                           &plan);
         if (ends_account) { /* for the scrub, if this process stops before the sweep */
-            const struct ph_record_entry mark = {removal_key(&rows[i].id, &arena), user};
-            ph_record_put_expiring(mailboxes->db, &plan, PH_RECORD_UNLISTED, PH_BYTES(""), &mark,
+            const struct ph_record_entry mark = {removal_key(&rows[i].id, &arena), user.text};
+            ph_record_put_expiring(mailboxes->db, &plan, PH_RECORD_UNLISTED, PH_NO_ID, &mark,
                                    REMOVAL_MARK_SECONDS);
         }
     }
-    memcpy(sweep->ids + count, user.ptr, user.len);
-    memcpy((char *)(sweep->ids + count) + user.len, owner.ptr, owner.len);
+    memcpy(sweep->ids + count, user.text.ptr, user.text.len);
     ph_retries_add(mailboxes->node.retries, &sweep->retry, PH_CATALOG_WRITE_SECONDS * 1000);
     return plan.count == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
 }

@@ -13,7 +13,7 @@
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/manage.h"
 
-#define USER PH_BYTES(PH_TEST_NODES_USER)
+#define USER ph_id_stored(PH_BYTES(PH_TEST_NODES_USER))
 
 static const struct ph_test_engine *engine;
 static const int64_t TEN_MINUTES_US = INT64_C(600) * 1000 * 1000;

@@ -1,37 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and writes the entries of a catalog, and finds whose catalog has a mailbox. */
+/* Reads and writes the entries of a catalog. */
 #include "mailbox/tree/catalog-private.h"
 
 #include <xxhash.h>
 
-#include "account/identity.h"
 #include "account/unclaimed.h"
 #include "base/local.h"
-#include "mailbox/hidden.h"
 #include "mailbox/name.h"
 
 enum { KEY_BYTES = 1 + PH_UUID_TEXT_LEN, SUFFIX_DIGITS = 8 };
-
-struct ph_bytes ph_catalog_with_suffix(struct ph_bytes name, struct ph_bytes user, struct ph_arena *arena)
-{
-    return ph_hidden_user(name, ph_arena_strdup(arena, ph_bytes_from(user, ph_hidden_account(user).len)),
-                          arena);
-}
-
-struct ph_bytes ph_catalog_owner_of(const struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                                    bool is_for_removal, struct ph_arena *arena)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    if (states == NULL) {
-        return user;
-    }
-    const struct ph_bytes account = ph_hidden_account(user);
-    struct ph_bytes key = ph_identity_latest(states, account, arena);
-    if (!is_for_removal || !ph_identity_was_removed(states, key, arena)) {
-        key = ph_identity_key(states, account, arena);
-    }
-    return ph_catalog_with_suffix(key, user, arena);
-}
 
 uint64_t ph_catalog_hash(struct ph_bytes name)
 {
@@ -88,10 +65,10 @@ bool ph_catalog_parse(const struct ph_record_entry *record, struct ph_arena *are
     return true;
 }
 
-int ph_catalog_get(struct ph_db *db, struct ph_bytes owner, const struct ph_uuid *id, struct ph_arena *arena,
+int ph_catalog_get(struct ph_db *db, struct ph_id user, const struct ph_uuid *id, struct ph_arena *arena,
                    struct ph_catalog_entry *out_entry, struct ph_error *err)
 {
-    const struct ph_bytes owners[] = {owner, owner};
+    const struct ph_id owners[] = {user, user};
     const struct ph_bytes keys[] = {key_of(id, "", arena), key_of(id, "-", arena)};
     struct ph_bytes values[2] = {0};
     *out_entry = (struct ph_catalog_entry){.id = *id};
@@ -102,58 +79,20 @@ int ph_catalog_get(struct ph_db *db, struct ph_bytes owner, const struct ph_uuid
     return PH_OK;
 }
 
-bool ph_catalog_is_unclaimed(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
-{
-    return !mailboxes->caps.has_james_names &&
-           ph_unclaimed_list(ph_mailboxes_account_states(mailboxes), ph_hidden_account(user), NULL, NULL) > 0;
-}
-
-unsigned ph_catalog_count_former_holders(struct ph_mailboxes *mailboxes, struct ph_bytes user)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    const struct ph_bytes account = ph_hidden_account(user);
-    if (!mailboxes->caps.has_catalog || mailboxes->caps.has_james_names || states == NULL ||
-        !ph_account_state_get(states, PH_ACCOUNT_HOLDERS, account, NULL, NULL)) {
-        return 0;
-    }
-    PH_LOCAL_ARENA(arena);
-    struct ph_former_holders former;
-    ph_identity_former(states, account, &arena, &former);
-    return former.count;
-}
-
-int ph_catalog_check_rival(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                           struct ph_error *err)
-{
-    if (!ph_catalog_is_unclaimed(mailboxes, row->user)) {
-        return PH_OK;
-    }
-    struct ph_catalog_entry entry = {0};
-    PH_LOCAL_ARENA(arena);
-    PH_TRY(ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena), &row->id,
-                          &arena, &entry, err));
-    if (!entry.is_listed ||
-        ph_unclaimed_check(mailboxes->accounts, ph_hidden_account(row->user), false, NULL) != PH_OK) {
-        return ph_fail(err, PH_EUNAVAILABLE, "another datacenter has also added user %.*s",
-                       (int)row->user.len, (const char *)row->user.ptr);
-    }
-    return PH_OK;
-}
-
 int ph_catalog_check_replicated(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                                 struct ph_error *err)
 {
     struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     /* An INBOX never has another name, and no other datacenter has the mailbox ids of an unclaimed user. */
     if (states == NULL || !ph_db_may_lag(mailboxes->db) || ph_mailbox_name_is_inbox(row->name) ||
-        ph_catalog_is_unclaimed(mailboxes, row->user) ||
+        (!mailboxes->caps.has_james_names &&
+         ph_unclaimed_list(states, ph_owner_address(mailboxes, row->user), NULL, NULL) > 0) ||
         ph_account_states_confirm(states, &(struct ph_error){0}) == PH_OK) {
         return PH_OK;
     }
     struct ph_catalog_entry entry = {0};
     PH_LOCAL_ARENA(arena);
-    PH_TRY(ph_catalog_get(mailboxes->db, ph_catalog_owner_of(mailboxes, row->user, false, &arena), &row->id,
-                          &arena, &entry, err));
+    PH_TRY(ph_catalog_get(mailboxes->db, row->user, &row->id, &arena, &entry, err));
     if (entry.listed_s + 1 >= ph_account_states_confirmed_us(states) / 1000000) {
         return ph_fail(err, PH_EUNAVAILABLE,
                        "a new or renamed mailbox cannot be shared until every datacenter responds");
@@ -162,79 +101,50 @@ int ph_catalog_check_replicated(struct ph_mailboxes *mailboxes, const struct ph_
 }
 
 /* The entry precedes the mailbox's other rows, so none of them is ever without an owner. */
-void ph_catalog_put(const struct ph_mailboxes *mailboxes, struct ph_bytes owner,
-                    const struct ph_mailbox_row *row, struct ph_plan *plan)
+void ph_catalog_add(const struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                    struct ph_plan *plan)
 {
     if (mailboxes->caps.has_catalog && !mailboxes->caps.has_james_names) {
         const struct ph_bytes value = ph_bytes_str(
             ph_arena_printf(plan->arena, "%lld %llu", (long long)ph_real_seconds(mailboxes->clock),
                             (unsigned long long)ph_catalog_hash(row->name)));
-        ph_record_write(plan, PH_STAGE_CONTENT, PH_RECORD_CATALOG, owner, key_of(&row->id, "", plan->arena),
-                        &value);
+        ph_record_write(plan, PH_STAGE_CONTENT, PH_RECORD_CATALOG, row->user,
+                        key_of(&row->id, "", plan->arena), &value);
     }
 }
 
-void ph_catalog_add(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_plan *plan)
-{
-    if (mailboxes->caps.has_catalog) {
-        ph_catalog_put(mailboxes, ph_catalog_owner_of(mailboxes, row->user, false, plan->arena), row, plan);
-    }
-}
-
-void ph_catalog_put_closed(const struct ph_mailboxes *mailboxes, struct ph_bytes owner,
-                           const struct ph_mailbox_row *row, struct ph_plan *plan)
+void ph_catalog_put_closed(const struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                           struct ph_plan *plan)
 {
     const char *value =
         ph_arena_printf(plan->arena, "%lld %lu %s", (long long)ph_real_seconds(mailboxes->clock),
                         (unsigned long)row->uid_validity, ph_arena_strdup(plan->arena, row->name));
-    ph_record_put(plan, PH_RECORD_CATALOG, owner, key_of(&row->id, "-", plan->arena), ph_bytes_str(value));
+    ph_record_put(plan, PH_RECORD_CATALOG, row->user, key_of(&row->id, "-", plan->arena),
+                  ph_bytes_str(value));
 }
 
-void ph_catalog_remove_closed(struct ph_bytes owner, const struct ph_uuid *id, struct ph_plan *plan)
+void ph_catalog_remove_closed(struct ph_id user, const struct ph_uuid *id, struct ph_plan *plan)
 {
-    ph_record_remove(plan, PH_RECORD_CATALOG, owner, key_of(id, "-", plan->arena));
+    ph_record_remove(plan, PH_RECORD_CATALOG, user, key_of(id, "-", plan->arena));
 }
 
-void ph_catalog_remove(struct ph_bytes owner, const struct ph_catalog_entry *entry, struct ph_plan *plan)
+void ph_catalog_remove(struct ph_id user, const struct ph_catalog_entry *entry, struct ph_plan *plan)
 {
     if (entry->is_listed) {
-        ph_record_remove(plan, PH_RECORD_CATALOG, owner, key_of(&entry->id, "", plan->arena));
+        ph_record_remove(plan, PH_RECORD_CATALOG, user, key_of(&entry->id, "", plan->arena));
     }
     if (entry->is_closed) {
-        ph_catalog_remove_closed(owner, &entry->id, plan);
+        ph_catalog_remove_closed(user, &entry->id, plan);
     }
 }
 
-/* A mailbox that no catalog lists, as after a copy of the store, belongs to the name's holder when its row was written. */
 int ph_catalog_find_owner(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                          uint64_t written_us, struct ph_arena *arena, struct ph_catalog_owner *out_owner,
-                          struct ph_error *err)
+                          struct ph_catalog_owner *out_owner, struct ph_error *err)
 {
-    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    const struct ph_bytes account = ph_hidden_account(row->user);
-    struct ph_former_holders former = {.count = 0};
-    struct ph_catalog_entry entry = {0};
-    struct ph_bytes key = account;
-    if (states != NULL) {
-        ph_identity_former(states, account, arena, &former);
-        key = ph_identity_key(states, account, arena);
-    }
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && !entry.is_listed && !entry.is_closed && i <= former.count; i++) {
-        key = i == 0 ? key : former.keys[former.count - i];
-        result = ph_catalog_get(mailboxes->db, ph_catalog_with_suffix(key, row->user, arena), &row->id, arena,
-                                &entry, err);
-    }
-    *out_owner = (struct ph_catalog_owner){row->user, entry.is_listed, entry.is_closed};
-    if (result != PH_OK || former.count == 0) {
-        return result;
-    }
-    if (!entry.is_listed && !entry.is_closed) {
-        key = ph_identity_at(states, account, written_us, arena).key;
-    }
-    struct ph_bytes name;
-    out_owner->user = ph_identity_find(states, key, arena, &name)
-                          ? ph_catalog_with_suffix(name, row->user, arena)
-                          : PH_BYTES("");
-    return PH_OK;
+    PH_LOCAL_ARENA(arena);
+    struct ph_catalog_entry entry;
+    const int result = ph_catalog_get(mailboxes->db, row->user, &row->id, &arena, &entry, err);
+    *out_owner =
+        (struct ph_catalog_owner){ph_owner_has_ended(mailboxes, row->user), entry.is_listed, entry.is_closed};
+    return result;
 }

@@ -12,7 +12,6 @@
 #include <xxhash.h>
 
 #include "account/account_state.h"
-#include "account/identity.h"
 #include "base/local.h"
 #include "db/cluster.h"
 #include "db/derived.h"
@@ -20,7 +19,6 @@
 #include "mailbox/name.h"
 #include "mailbox/tree/retired_ids.h"
 #include "mailbox/tree/uid_validity.h"
-#include "mailbox/user/move-private.h"
 #include "store/account/created.h"
 
 enum { LINKS_MAX = 8, HASHED_UID_VALIDITY_MAX = 1000000000, EARLIEST_US = 1 };
@@ -37,8 +35,7 @@ static int find_taken(struct ph_mailboxes *mailboxes, const struct ph_mailbox_ro
     struct ph_mailbox_row own = {.id = row->id};
     struct ph_error cause = {0};
     const int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, &cause);
-    *out_is_taken =
-        result == PH_OK && (!ph_bytes_eq(own.name, row->name) || !ph_bytes_eq(own.user, row->user));
+    *out_is_taken = result == PH_OK && (!ph_bytes_eq(own.name, row->name) || !ph_id_eq(own.user, row->user));
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
@@ -77,7 +74,7 @@ int ph_mailbox_choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *
 }
 
 /* James does not retire ids, so with it a mailbox that is created again would repeat its UIDVALIDITY. */
-bool ph_mailbox_has_agreed_uid_validity(const struct ph_mailboxes *mailboxes, struct ph_bytes user)
+bool ph_mailbox_has_agreed_uid_validity(const struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     return mailboxes->caps.has_catalog && !ph_hidden_is(user) && !mailboxes->caps.has_foreign_writers;
 }
@@ -99,43 +96,17 @@ static uint32_t hash_uid_validity(const struct ph_mailboxes *mailboxes, const st
                       (XXH3_64bits_withSeed(id->b, PH_UUID_BYTES, (uint64_t)created_us) % range));
 }
 
-struct holder_check {
-    struct ph_plan_hook hook;
-    struct ph_account_states *states;
-    const struct ph_clock *clock;
-    struct ph_bytes user;
-    uint64_t mark;
-    uint64_t until_us; /* monotonic */
-};
-
-static void check_holder(struct ph_plan *plan, struct ph_plan_hook *hook)
-{
-    const struct holder_check *check = (const struct holder_check *)hook;
-    if (ph_identity_has_changed(check->states, check->user, check->mark) ||
-        ph_account_state_get(check->states, PH_ACCOUNT_RENAMED, check->user, NULL, NULL) ||
-        (ph_mono_us(check->clock) > check->until_us && !ph_account_states_are_fresh(check->states))) {
-        ph_plan_expire(plan, EARLIEST_US);
-    }
-}
-
-/* Ids depend on the name's holder. A server that was frozen during a rename would derive the id of the former holder's mailbox. */
-static int require_same_holder(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
-                               struct ph_error *err)
+/* A server that has missed a removal would create a mailbox that nothing deletes. A deletion may still need the vault. */
+static int check_current(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    if (states == NULL || !mailboxes->caps.has_catalog) {
+    if (states == NULL || ph_hidden_is(user)) {
         return PH_OK;
     }
-    struct holder_check *check = ph_arena_alloc(plan->arena, sizeof *check);
-    *check = (struct holder_check){.hook = {.run = check_holder},
-                                   .states = states,
-                                   .clock = mailboxes->clock,
-                                   .user = ph_arena_bytes(plan->arena, ph_hidden_account(user))};
-    check->mark = ph_account_states_mark(states);
-    PH_TRY(ph_account_states_are_fresh(states) ? PH_OK : ph_account_states_poll(states, err));
-    check->until_us = ph_mono_us(mailboxes->clock) + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000));
-    ph_plan_hook_add(plan, &check->hook);
-    return PH_OK;
+    PH_TRY(!mailboxes->caps.has_catalog || ph_account_states_are_fresh(states)
+               ? PH_OK
+               : ph_account_states_poll(states, err));
+    return ph_mailbox_check_current(mailboxes, user, err);
 }
 
 int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row,
@@ -145,7 +116,7 @@ int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row
     const bool is_agreed = ph_mailbox_has_agreed_uid_validity(mailboxes, row->user);
     enum origin origin;
     int64_t created_us = 0;
-    PH_TRY(require_same_holder(mailboxes, row->user, plan, err));
+    PH_TRY(check_current(mailboxes, row->user, err));
     ph_mailbox_row_new(mailboxes, row->user, row->name, row);
     PH_TRY(choose_id(mailboxes, row, &origin, err));
     if ((is_agreed || is_unconditional) && origin != RANDOM) {
@@ -163,13 +134,13 @@ int ph_catalog_create(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row
     }
     ph_catalog_add(mailboxes, row, plan);
     if (mailboxes->caps.has_catalog && ph_hidden_is(row->user)) { /* their ids are used again */
-        ph_catalog_remove_closed(ph_catalog_owner_of(mailboxes, row->user, false, plan->arena), &row->id,
-                                 plan);
+        ph_catalog_remove_closed(row->user, &row->id, plan);
     }
     /* The own row is dated back, so that a creation in one datacenter cannot undo a rename of the same mailbox in another. */
     uint64_t written_us = is_agreed ? (uint64_t)created_us : 0;
     if (is_agreed &&
-        ph_mailbox_name_is_inbox(row->name)) { /* a late write must not undo a rename of the user */
+        ph_mailbox_name_is_inbox(
+            row->name)) { /* it is never renamed, but a removal that was abandoned has deleted it */
         written_us = ph_db_message_time_us(mailboxes->db);
     }
     ph_store_mailbox_create(plan, row, how.if_exists, is_unconditional, written_us);

@@ -17,23 +17,20 @@ static int recover(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, str
 {
     struct ph_mailbox_row own = {.id = *id};
     struct ph_catalog_owner owner = {0};
-    uint64_t written_us = 0;
     const bool was_everywhere = ph_db_set_everywhere(true);
-    int result = ph_store_mailbox_get_dated(mailboxes->db, arena, &own, &written_us, err);
+    int result = ph_store_mailbox_get_by_id(mailboxes->db, arena, &own, err);
     if (result == PH_OK && ph_mailboxes_account_states(mailboxes) != NULL) {
         result = ph_account_states_confirm(ph_mailboxes_account_states(mailboxes), err);
     }
-    result =
-        result == PH_OK ? ph_catalog_find_owner(mailboxes, &own, written_us, arena, &owner, err) : result;
+    result = result == PH_OK ? ph_catalog_find_owner(mailboxes, &own, &owner, err) : result;
     if (result == PH_OK && !owner.is_listed) {
         result = ph_mailbox_check_empty(mailboxes, id, err);
         result = result == PH_ECONFLICT ? PH_OK : result == PH_OK ? PH_ENOTFOUND : result;
     }
     (void)ph_db_set_everywhere(was_everywhere);
-    if (result != PH_OK || owner.user.len == 0 || owner.is_closed) {
+    if (result != PH_OK || owner.is_removed || owner.is_closed) {
         return result == PH_ENOTFOUND ? PH_OK : result;
     }
-    own.user = owner.user;
     if (!owner.is_listed) {
         struct ph_plan plan;
         ph_plan_init(&plan, arena);
@@ -60,7 +57,7 @@ struct search {
 static uint64_t hash_of(const struct ph_mailbox_row *row)
 {
     const uint64_t hash =
-        XXH3_64bits_withSeed(row->user.ptr, row->user.len, XXH3_64bits(row->id.b, PH_UUID_BYTES));
+        XXH3_64bits_withSeed(row->user.text.ptr, row->user.text.len, XXH3_64bits(row->id.b, PH_UUID_BYTES));
     return XXH3_64bits_withSeed(row->name.ptr, row->name.len, hash);
 }
 
@@ -115,16 +112,4 @@ int ph_catalog_recover_all(struct ph_mailboxes *mailboxes, size_t *out_count, st
     ph_array_fini(&search.missing);
     ph_arena_fini(&arena);
     return result == 1 ? PH_OK : result;
-}
-
-int ph_catalog_is_foreign(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
-                          struct ph_bytes user, struct ph_error *err)
-{
-    PH_LOCAL_ARENA(arena);
-    struct ph_catalog_owner owner;
-    PH_TRY(ph_catalog_find_owner(mailboxes, row, UINT64_MAX, &arena, &owner, err));
-    if (owner.is_listed) {
-        return ph_bytes_eq(owner.user, user) || ph_bytes_eq(owner.user, row->user) ? PH_OK : 1;
-    }
-    return ph_catalog_was_removed(mailboxes, &row->id, err); /* a removal empties the catalog */
 }

@@ -18,7 +18,6 @@
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/tree/uses.h"
-#include "mailbox/user/move-private.h"
 
 #define MARKER "/default/"
 
@@ -137,7 +136,7 @@ bool ph_defaults_is_marker(const struct ph_mailboxes *mailboxes, struct ph_bytes
 struct account {
     struct ph_mailboxes *mailboxes;
     const struct ph_defaults *defaults;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_arena arena;
     struct ph_plan plan;
     bool *is_applied; /* for each default */
@@ -188,7 +187,7 @@ static const struct ph_mailbox *find_holder(const struct account *account, unsig
     return NULL;
 }
 
-int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                             bool *out_will_create, struct ph_error *err)
 {
     const size_t count = ph_defaults_count(mailboxes);
@@ -212,7 +211,7 @@ int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_bytes user
     return result;
 }
 
-int ph_defaults_find_pending(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_defaults_find_pending(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                              unsigned use, struct ph_default_mailbox *out_mailbox, struct ph_error *err)
 {
     const size_t count = ph_defaults_count(mailboxes);
@@ -330,7 +329,7 @@ static int apply_missing(struct account *account, struct ph_error *err)
 }
 
 /* PH_ECONFLICT: another session or a delivery created one of the mailboxes first. */
-static int attempt(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+static int attempt(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     const size_t count = mailboxes->defaults->count;
     struct account account = {.mailboxes = mailboxes, .defaults = mailboxes->defaults, .user = user};
@@ -348,7 +347,7 @@ static int attempt(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct 
     return result;
 }
 
-void ph_defaults_apply(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+void ph_defaults_apply(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     if (mailboxes->defaults == NULL) {
         return;
@@ -361,7 +360,7 @@ void ph_defaults_apply(struct ph_mailboxes *mailboxes, struct ph_bytes user)
     if (result != PH_OK) {
         struct ph_log_line line;
         ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "default-mailboxes-failed");
-        ph_log_bytes(&line, "user", user);
+        ph_log_bytes(&line, "user", ph_owner_address(mailboxes, user));
         ph_log_error(&line, &err);
         ph_log_end(&line);
     }

@@ -34,16 +34,16 @@ void ph_defaults_free(struct ph_defaults **defaults);
 
 /* Applies the defaults that USER has not had yet. This costs one read if there are none, and nothing without a list.
  * A failure is only logged, so that users can still read their mail on a full disk; the next call tries again. */
-void ph_defaults_apply(struct ph_mailboxes *mailboxes, struct ph_bytes user);
+void ph_defaults_apply(struct ph_mailboxes *mailboxes, struct ph_id user);
 
 /* Finds a default that USER has not had yet, by NAME unless that is empty, and by USE unless that is 0. Returns PH_ENOTFOUND if there
  * is none; that costs no statement if the list has no such entry. */
-int ph_defaults_find_pending(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_defaults_find_pending(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                              unsigned use, struct ph_default_mailbox *out_mailbox,
                              struct ph_error *err) PH_MUST_USE;
 
 /* Reports whether ph_defaults_apply would create NAME, which is canonical and does not exist. Changes nothing. */
-int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                             bool *out_will_create, struct ph_error *err) PH_MUST_USE;
 
 /* For callers that read the user's special uses anyway: ph_defaults_apply has work to do if fewer than ph_defaults_count

@@ -50,7 +50,7 @@ static int take_record(const struct ph_record_entry *annotation, void *ctx)
     return 0;
 }
 
-static int read_records(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct records *records,
+static int read_records(struct ph_mailboxes *mailboxes, struct ph_id user, struct records *records,
                         struct ph_error *err)
 {
     const int result = keeps_logs(mailboxes) ? ph_records_list(mailboxes->db, PH_RECORD_DELETED_LOGS, user,
@@ -72,7 +72,7 @@ static int remove_log(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", failure.text);
 }
 
-static int remove_before(struct ph_mailboxes *mailboxes, struct ph_bytes user, uint64_t seconds,
+static int remove_before(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t seconds,
                          struct ph_plan *plan, struct ph_error *err)
 {
     struct records records = {.before_seconds = seconds};
@@ -102,7 +102,7 @@ int ph_deleted_logs_add(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
     return ph_deleted_logs_expire(mailboxes, row->user, plan, err);
 }
 
-int ph_deleted_logs_expire(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_deleted_logs_expire(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                            struct ph_error *err)
 {
     const uint64_t kept_seconds = (uint64_t)PH_EXPUNGED_DAYS * DAY_SECONDS;
@@ -110,7 +110,7 @@ int ph_deleted_logs_expire(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     return remove_before(mailboxes, user, now_s > kept_seconds ? now_s - kept_seconds : 0, plan, err);
 }
 
-int ph_deleted_logs_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_deleted_logs_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                                 struct ph_error *err)
 {
     if (!keeps_logs(mailboxes)) {
@@ -125,7 +125,7 @@ static bool note_row(const struct ph_expunged *row, void *ctx)
     return false;
 }
 
-int ph_deleted_logs_find(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_deleted_logs_find(struct ph_mailboxes *mailboxes, struct ph_id user,
                          bool (*matches)(const struct ph_uuid *mailbox, const void *ctx), const void *ctx,
                          struct ph_uuid *out_mailbox, struct ph_error *err)
 {

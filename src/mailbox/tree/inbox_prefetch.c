@@ -3,7 +3,6 @@
 
 #include "base/local.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/tree/catalog.h"
 #include "mailbox/tree/path_cache.h"
 
 /* An INBOX that does not exist yet is not cached and so is read twice. For a few users that outweighs the gain. */
@@ -25,13 +24,13 @@ static int cache_path(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
     const struct prefetch *prefetch = ctx;
     struct lookup *lookup = &prefetch->lookups[index];
     int result = ph_store_mailbox_take(rows, &lookup->row, err);
-    if (result == PH_OK && ph_catalog_count_former_holders(prefetch->mailboxes, lookup->row.user) == 0) {
+    if (result == PH_OK) {
         ph_path_cache_put(prefetch->mailboxes->paths, &lookup->row, lookup->ticket);
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-void ph_inboxes_prefetch(struct ph_mailboxes *mailboxes, const struct ph_bytes *users, unsigned count)
+void ph_inboxes_prefetch(struct ph_mailboxes *mailboxes, const struct ph_id *users, unsigned count)
 {
     if (count < USERS_MIN || !mailboxes->caps.has_remote_reads) {
         return;

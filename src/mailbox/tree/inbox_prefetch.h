@@ -9,6 +9,6 @@
 
 /* Loads the INBOX paths of USERS into the path cache, in parallel. Does nothing on a local store or for a few users.
  * Errors are left for the lookups that follow to report. */
-void ph_inboxes_prefetch(struct ph_mailboxes *mailboxes, const struct ph_bytes *users, unsigned count);
+void ph_inboxes_prefetch(struct ph_mailboxes *mailboxes, const struct ph_id *users, unsigned count);
 
 #endif

@@ -4,11 +4,10 @@
  */
 #include "auth/auth.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/tree/catalog.h"
 
 static const struct ph_bytes inbox = {(const uint8_t *)"INBOX", 5};
 
-static bool read_inbox(void *ctx, struct ph_bytes user, struct ph_value params[PH_AUTH_BESIDE_PARAMS],
+static bool read_inbox(void *ctx, struct ph_id user, struct ph_value params[PH_AUTH_BESIDE_PARAMS],
                        struct ph_db_read *out_read, uint64_t *out_ticket)
 {
     struct ph_mailboxes *mailboxes = ctx;
@@ -20,13 +19,12 @@ static bool read_inbox(void *ctx, struct ph_bytes user, struct ph_value params[P
     return true;
 }
 
-static void take_inbox(void *ctx, struct ph_bytes user, struct ph_rows *rows, uint64_t ticket)
+static void take_inbox(void *ctx, struct ph_id user, struct ph_rows *rows, uint64_t ticket)
 {
     struct ph_mailboxes *mailboxes = ctx;
     struct ph_mailbox_row row = {.user = user, .name = inbox};
     struct ph_error ignored;
-    if (ph_store_mailbox_take(rows, &row, &ignored) == PH_OK &&
-        ph_catalog_count_former_holders(mailboxes, user) == 0) {
+    if (ph_store_mailbox_take(rows, &row, &ignored) == PH_OK) {
         ph_path_cache_put(mailboxes->paths, &row, ticket);
     }
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "account/records.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/shares.h"
@@ -263,7 +264,7 @@ int ph_mailbox_rows_add(const struct ph_mailbox_row *row, void *ctx)
     return 0;
 }
 
-static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                         struct ph_bytes name,
                         int (*delete)(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                                       const struct ph_mailbox_row *row, struct ph_error *err),
@@ -296,7 +297,7 @@ static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *
     return result;
 }
 
-int ph_mailbox_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, struct ph_error *err)
 {
     return delete_named(mailboxes, access, user, name, delete_with_messages, err);
@@ -318,14 +319,27 @@ static int delete_if_empty(struct ph_mailboxes *mailboxes, const struct ph_acces
                                                : result;
 }
 
-int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
+int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                            struct ph_bytes name, struct ph_error *err)
 {
     return delete_named(mailboxes, access, user, name, delete_if_empty, err);
 }
 
-int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                          struct ph_bytes user, struct ph_error *err)
+/* An INBOX has an id even without a name. Sets *OUT_IS_OWN unless another account has it, as one with the same seed can. */
+static int find_inbox(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_mailbox_row *out_row,
+                      bool *out_is_own, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_error cause = {0};
+    ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), out_row);
+    struct ph_mailbox_row own = *out_row;
+    const int result = ph_store_mailbox_get_by_id(mailboxes->db, &arena, &own, &cause);
+    *out_is_own = result != PH_OK || ph_id_eq(own.user, user);
+    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
+}
+
+int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                          struct ph_error *err)
 {
     int result = ph_rights_check_owner(access, user, err);
     if (result != PH_OK) {
@@ -335,27 +349,32 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
     ph_arena_init(&arena, 0);
     struct ph_mailbox_rows list = {.arena = &arena};
     result = ph_catalog_list_for_removal(mailboxes, user, ph_mailbox_rows_add, &list, err);
-    /* An INBOX has an id also without a name. */
-    struct ph_mailbox_row inbox;
+    struct ph_mailbox_row inbox = {0};
+    bool is_own = false;
     bool has_inbox = false;
-    ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &inbox);
+    result = result == PH_OK ? find_inbox(mailboxes, user, &inbox, &is_own, err) : result;
     for (size_t i = 0; i < list.count; i++) {
         has_inbox = has_inbox || ph_uuid_eq(&list.rows[i].id, &inbox.id);
     }
-    if (result == PH_OK && mailboxes->caps.has_catalog) {
-        (void)(has_inbox || ph_mailbox_rows_add(&inbox, &list));
+    if (mailboxes->caps.has_catalog && is_own && !has_inbox) {
+        (void)ph_mailbox_rows_add(&inbox, &list);
+    }
+    const bool closes = mailboxes->caps.has_catalog && list.count > 0;
+    if (result == PH_OK && closes) {
         result = ph_catalog_close(mailboxes, list.rows, list.count, true, err);
     }
     for (size_t i = 0; result == PH_OK && i < list.count; i++) {
         result = delete_told(mailboxes, access, &list.rows[i], false, err);
     }
-    if (result == PH_OK && mailboxes->caps.has_catalog) {
+    if (result == PH_OK && closes) {
         result = ph_catalog_closed(mailboxes, list.rows, list.count, true, err);
     }
     if (result == PH_OK) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
-        ph_metadata_forget_mailbox(&inbox.id, &plan);
+        if (is_own) {
+            ph_metadata_forget_mailbox(&inbox.id, &plan);
+        }
         ph_records_remove(&plan, PH_RECORD_USES, user);
         ph_records_remove(&plan, PH_RECORD_RETIRED_IDS, user);
         ph_counts_forget_user(mailboxes, user, &plan);

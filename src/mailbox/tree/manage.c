@@ -16,7 +16,7 @@
 #include "mailbox/tree/notes.h"
 #include "mailbox/tree/spelling.h"
 
-int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                          struct ph_bytes name, struct ph_arena *arena, struct ph_mailbox *out_mailbox,
                          struct ph_error *err)
 {
@@ -28,7 +28,7 @@ int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access 
         result = ph_rights_find_now(mailboxes, access, user, canonical, 0, &row, &exists, err);
     }
     if (result == PH_OK && exists) {
-        *out_mailbox = (struct ph_mailbox){row.id, ph_arena_bytes(arena, user), canonical, row.uid_validity};
+        *out_mailbox = (struct ph_mailbox){row.id, ph_id_copy(arena, user), canonical, row.uid_validity};
         return PH_OK;
     }
     if (result == PH_OK) {
@@ -45,7 +45,7 @@ struct renaming {
     struct ph_mailboxes *mailboxes;
     struct ph_arena arena;
     struct ph_plan plan;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes from;
     struct ph_bytes to;
     struct ph_mailbox_row *old; /* of each mailbox that moves */
@@ -199,7 +199,7 @@ static int empty_inbox_into(struct renaming *renaming, const struct ph_access *a
     return result;
 }
 
-int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes from, struct ph_bytes to, struct ph_error *err)
 {
     struct renaming renaming = {.mailboxes = mailboxes, .user = user};
@@ -251,7 +251,7 @@ static int take_level(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-static int find_levels(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+static int find_levels(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                        struct ph_arena *arena, struct levels *levels, struct ph_error *err)
 {
     levels->rows = ph_arena_alloc(arena, (name.len / 2 + 2) * sizeof levels->rows[0]);
@@ -276,8 +276,8 @@ static int find_levels(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 }
 
 /* Whether OTHER, who is not the owner, may make something below one of these: known without a look at what is there. */
-static int check_some_level(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
+static int check_some_level(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                            struct ph_bytes name, struct ph_error *err)
 {
     for (size_t len = name.len; len-- > 0;) {
         struct ph_mailbox_row row;
@@ -291,14 +291,15 @@ static int check_some_level(struct ph_mailboxes *mailboxes, const struct ph_acce
             return result;
         }
     }
+    const struct ph_bytes other = ph_owner_address(mailboxes, access->user);
+    const struct ph_bytes owner = ph_owner_address(mailboxes, user);
     return ph_fail(err, PH_EDENIED, "%.*s does not have permission to create this mailbox for %.*s",
-                   (int)access->user.len, (const char *)access->user.ptr, (int)user.len,
-                   (const char *)user.ptr);
+                   (int)other.len, (const char *)other.ptr, (int)owner.len, (const char *)owner.ptr);
 }
 
-int ph_mailbox_check_parent(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            struct ph_bytes user, struct ph_bytes name, struct ph_uuid *out_parent,
-                            bool *out_has_parent, struct ph_error *err)
+int ph_mailbox_check_parent(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                            struct ph_bytes name, struct ph_uuid *out_parent, bool *out_has_parent,
+                            struct ph_error *err)
 {
     bool is_owner = ph_rights_are_owners(access, user);
     struct levels levels = {0};

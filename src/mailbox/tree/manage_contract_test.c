@@ -48,14 +48,14 @@ static int teardown(void **state)
 
 static void create(struct fixture *f, const char *name)
 {
-    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                       ph_bytes_str(name), &f->err),
+    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &ph_test_mail_administrator,
+                                       ph_id_stored(PH_BYTES(ALICE)), ph_bytes_str(name), &f->err),
                      PH_OK);
 }
 
 static int rename_to(struct fixture *f, const char *from, const char *to)
 {
-    return ph_mailbox_rename(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    return ph_mailbox_rename(f->mail.mailboxes, &ph_test_mail_administrator, ph_id_stored(PH_BYTES(ALICE)),
                              ph_bytes_str(from), ph_bytes_str(to), &f->err);
 }
 
@@ -70,8 +70,8 @@ static int add_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 static const char *mailboxes(struct fixture *f)
 {
     ph_buf_clear(&f->names);
-    assert_int_equal(ph_mailbox_list(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                     add_mailbox, &f->names, &f->err),
+    assert_int_equal(ph_mailbox_list(f->mail.mailboxes, &ph_test_mail_administrator,
+                                     ph_id_stored(PH_BYTES(ALICE)), add_mailbox, &f->names, &f->err),
                      PH_OK);
     return ph_buf_cstr(&f->names);
 }
@@ -107,8 +107,9 @@ static void *rename_work(void *ctx)
 {
     struct renamer *renamer = ctx;
     struct ph_error err;
-    renamer->result = ph_mailbox_rename(renamer->f->mail.mailboxes, &ph_test_mail_administrator,
-                                        PH_BYTES(ALICE), PH_BYTES("Work"), ph_bytes_str(renamer->to), &err);
+    renamer->result =
+        ph_mailbox_rename(renamer->f->mail.mailboxes, &ph_test_mail_administrator,
+                          ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Work"), ph_bytes_str(renamer->to), &err);
     return NULL;
 }
 
@@ -128,8 +129,8 @@ static void test_two_at_once_leave_it_one_name(void **state)
         assert_true((renamers[0].result == PH_OK) != (renamers[1].result == PH_OK));
         const char *name = renamers[0].result == PH_OK ? "Job" : "Office";
         assert_string_equal(mailboxes(f), renamers[0].result == PH_OK ? "INBOX Job " : "INBOX Office ");
-        assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                           ph_bytes_str(name), &f->err),
+        assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator,
+                                           ph_id_stored(PH_BYTES(ALICE)), ph_bytes_str(name), &f->err),
                          PH_OK);
     }
 }
@@ -140,13 +141,13 @@ static void test_only_an_empty_one_goes_as_empty(void **state)
     struct ph_uuid id;
     create(f, "Work");
     assert_int_equal(ph_test_mail_deliver(&f->mail, ALICE, "Work", HEADER, BODY, &id), PH_OK);
-    assert_int_equal(ph_mailbox_delete_empty(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                             PH_BYTES("Work"), &f->err),
+    assert_int_equal(ph_mailbox_delete_empty(f->mail.mailboxes, &ph_test_mail_administrator,
+                                             ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Work"), &f->err),
                      PH_ECONFLICT);
     assert_int_equal(ph_test_mail_list(&f->mail, ALICE, "Work", NULL, 0), 1);
     create(f, "Job");
-    assert_int_equal(ph_mailbox_delete_empty(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                             PH_BYTES("Job"), &f->err),
+    assert_int_equal(ph_mailbox_delete_empty(f->mail.mailboxes, &ph_test_mail_administrator,
+                                             ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("Job"), &f->err),
                      PH_OK);
     assert_string_equal(mailboxes(f), "INBOX Work ");
 }
@@ -218,8 +219,8 @@ static bool is_local(struct fixture *f)
 
 static void delete (struct fixture *f, const char *name)
 {
-    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                       ph_bytes_str(name), &f->err),
+    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator,
+                                       ph_id_stored(PH_BYTES(ALICE)), ph_bytes_str(name), &f->err),
                      PH_OK);
 }
 
@@ -295,12 +296,14 @@ static void test_an_inbox_that_is_opened_keeps_its_uid_validity(void **state)
     struct ph_mailbox first;
     struct ph_mailbox second;
     struct ph_uuid id;
-    assert_int_equal(ph_mailbox_open_made(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                          PH_BYTES("inbox"), &f->mail.arena, &first, &f->err),
+    assert_int_equal(ph_mailbox_open_made(f->mail.mailboxes, &ph_test_mail_administrator,
+                                          ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("inbox"), &f->mail.arena,
+                                          &first, &f->err),
                      PH_OK);
     assert_int_equal(ph_test_mail_deliver(&f->mail, ALICE, "INBOX", HEADER, BODY, &id), PH_OK);
-    assert_int_equal(ph_mailbox_open_made(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                          PH_BYTES("INBOX"), &f->mail.arena, &second, &f->err),
+    assert_int_equal(ph_mailbox_open_made(f->mail.mailboxes, &ph_test_mail_administrator,
+                                          ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("INBOX"), &f->mail.arena,
+                                          &second, &f->err),
                      PH_OK);
     assert_int_equal(first.uid_validity, second.uid_validity);
     assert_true(ph_uuid_eq(&first.id, &second.id));
@@ -319,15 +322,15 @@ static int add_name(struct ph_bytes name, void *ctx)
 static const char *subscriptions(struct fixture *f)
 {
     ph_buf_clear(&f->names);
-    assert_int_equal(ph_subscription_list(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                          add_name, &f->names, &f->err),
+    assert_int_equal(ph_subscription_list(f->mail.mailboxes, &ph_test_mail_administrator,
+                                          ph_id_stored(PH_BYTES(ALICE)), add_name, &f->names, &f->err),
                      PH_OK);
     return ph_buf_cstr(&f->names);
 }
 
 static int subscribe(struct fixture *f, const char *name, bool is_subscribed)
 {
-    return ph_subscription_set(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+    return ph_subscription_set(f->mail.mailboxes, &ph_test_mail_administrator, ph_id_stored(PH_BYTES(ALICE)),
                                ph_bytes_str(name), is_subscribed, &f->err);
 }
 
@@ -344,12 +347,12 @@ static void test_subscriptions(void **state)
     assert_int_equal(subscribe(f, "a..b", true), PH_EINVALID);
     assert_string_equal(subscriptions(f), "INBOX ");
     const struct ph_access bob = ph_test_mail_access("bob@example.org");
-    assert_int_equal(
-        ph_subscription_set(f->mail.mailboxes, &bob, PH_BYTES(ALICE), PH_BYTES("Work"), true, &f->err),
-        PH_EDENIED);
+    assert_int_equal(ph_subscription_set(f->mail.mailboxes, &bob, ph_id_stored(PH_BYTES(ALICE)),
+                                         PH_BYTES("Work"), true, &f->err),
+                     PH_EDENIED);
     struct ph_plan plan;
     ph_plan_init(&plan, &f->mail.arena);
-    ph_store_subscription_remove_user(&plan, PH_BYTES(ALICE));
+    ph_store_subscription_remove_user(&plan, ph_id_stored(PH_BYTES(ALICE)));
     assert_int_equal(ph_db_apply(ph_mailboxes_db(f->mail.mailboxes), &plan, &f->err), PH_OK);
     assert_string_equal(subscriptions(f), "");
 }

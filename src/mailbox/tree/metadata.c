@@ -19,7 +19,6 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/uses.h"
-#include "mailbox/user/move-private.h"
 #include "store/mailbox/annotation.h"
 
 static const struct ph_bytes private_scope = {(const uint8_t *)"/private", 8};
@@ -45,7 +44,7 @@ static struct place find_place(struct ph_mailboxes *mailboxes, const struct ph_a
         return place;
     }
     place.id = mailbox->id;
-    if (is_private && !ph_bytes_eq(access->user, mailbox->user)) {
+    if (is_private && !ph_id_eq(access->user, mailbox->user)) {
         char text[PH_UUID_TEXT_LEN + 1];
         struct ph_uuid reader = ph_record_reader_id(access->user);
         ph_uuid_format(&reader, text);
@@ -312,7 +311,7 @@ static void tell(struct setting *setting, struct ph_bytes entry)
                                          .name = ph_metadata_feed_name(&setting->arena, name, entry)});
 }
 
-void ph_metadata_list_for_reader(struct ph_bytes user, const struct ph_uuid *mailbox, struct ph_plan *plan)
+void ph_metadata_list_for_reader(struct ph_id user, const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(mailbox, text);
@@ -456,7 +455,7 @@ void ph_metadata_forget_mailbox(const struct ph_uuid *mailbox, struct ph_plan *p
     ph_store_annotation_remove_all(plan, mailbox);
 }
 
-/* ---- Renaming and removing a user ---- */
+/* ---- Removing a user ---- */
 
 struct shared_ids {
     PH_ARRAY(struct ph_uuid) list;
@@ -473,7 +472,7 @@ static int add_listed_id(const struct ph_record_entry *entry, void *ctx)
 }
 
 /* Returns where USER's private entries in another user's mailbox ID are stored. */
-static struct ph_annotation_range private_range(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+static struct ph_annotation_range private_range(struct ph_mailboxes *mailboxes, struct ph_id user,
                                                 const struct ph_uuid *id, struct ph_arena *arena)
 {
     const struct ph_access access = {.user = user};
@@ -481,34 +480,16 @@ static struct ph_annotation_range private_range(struct ph_mailboxes *mailboxes, 
     return (struct ph_annotation_range){*id, find_place(mailboxes, &access, &mailbox, true, arena).before};
 }
 
-/* Gives FROM's private entries in other users' mailboxes to TO, or removes them if TO is empty. */
-static int move_private(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                        struct ph_error *err)
+int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     struct shared_ids ids = {0};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = ph_records_list(mailboxes->db, PH_RECORD_METADATA, from, ph_bytes_str(mailbox_prefix),
+    PH_LOCAL_ARENA(arena);
+    int result = ph_records_list(mailboxes->db, PH_RECORD_METADATA, user, ph_bytes_str(mailbox_prefix),
                                  add_listed_id, &ids, err);
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
-        const struct ph_annotation_range range = private_range(mailboxes, from, &ids.list.items[i], &arena);
-        result = to.len == 0 ? ph_store_annotation_clear(mailboxes->db, range, err)
-                             : ph_store_annotation_move(mailboxes->db, mailboxes->clock, range,
-                                                        private_range(mailboxes, to, &range.id, &arena), err);
+        result = ph_store_annotation_clear(mailboxes->db,
+                                           private_range(mailboxes, user, &ids.list.items[i], &arena), err);
     }
     ph_array_fini(&ids.list);
-    ph_arena_fini(&arena);
     return result;
-}
-
-int ph_metadata_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                          struct ph_error *err)
-{
-    PH_TRY(move_private(mailboxes, from, to, err));
-    return ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err);
-}
-
-int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
-{
-    return move_private(mailboxes, user, PH_BYTES(""), err);
 }

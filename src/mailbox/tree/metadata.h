@@ -62,13 +62,13 @@ int ph_metadata_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
                     struct ph_error *err) PH_MUST_USE;
 
 /* Removes USER's private entries from the mailboxes of others. Call it before USER's record and rights are removed. */
-int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_metadata_forget_reader(struct ph_mailboxes *mailboxes, struct ph_id user,
                               struct ph_error *err) PH_MUST_USE;
 
 /* How a feed (mailbox/feed.h) names an entry that was set: the mailbox (empty: the server), a NUL, the entry. */
 struct ph_bytes ph_metadata_feed_name(struct ph_arena *arena, struct ph_bytes mailbox, struct ph_bytes entry);
 
-/* Adds to PLAN that USER has private entries on another user's MAILBOX, so that a rename or a removal of USER finds them. */
-void ph_metadata_list_for_reader(struct ph_bytes user, const struct ph_uuid *mailbox, struct ph_plan *plan);
+/* Adds to PLAN that USER has private entries on another user's MAILBOX, so that a removal of USER finds them. */
+void ph_metadata_list_for_reader(struct ph_id user, const struct ph_uuid *mailbox, struct ph_plan *plan);
 
 #endif

@@ -14,10 +14,10 @@
 #include <cmocka.h>
 
 #include "account/records.h"
+#include "mailbox/owner.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/uses.h"
-#include "mailbox/user/move.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"
@@ -310,7 +310,7 @@ static void test_who_may_what(void **state)
 
     /* Who may, because he may everything, has notes of his own. */
     bool is_shared = ph_db_traits(f->mail.store.db)->is_shared;
-    const struct ph_access root = {.user = PH_BYTES(BOB), .is_administrator = true};
+    const struct ph_access root = {.user = ph_id_stored(PH_BYTES(BOB)), .is_administrator = true};
     assert_int_equal(set(f, "INBOX", "/private/a", "hers"), PH_OK);
     assert_int_equal(set_many(f, &root, "INBOX", &entry, 1, &refusal), is_shared ? PH_EINVALID : PH_OK);
     assert_int_equal(refusal, is_shared ? PH_METADATA_NO_PRIVATE : PH_METADATA_TAKEN);

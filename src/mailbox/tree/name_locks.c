@@ -32,16 +32,16 @@ void ph_name_locks_free(struct ph_name_locks **locks)
     *locks = NULL;
 }
 
-void ph_names_lock(struct ph_name_locks *locks, struct ph_bytes user)
+void ph_names_lock(struct ph_name_locks *locks, struct ph_id user)
 {
     if (locks != NULL) {
-        ph_pool_wait(&locks->all[ph_hash_bytes(user) % LOCK_COUNT]);
+        ph_pool_wait(&locks->all[ph_hash_bytes(user.text) % LOCK_COUNT]);
     }
 }
 
-void ph_names_unlock(struct ph_name_locks *locks, struct ph_bytes user)
+void ph_names_unlock(struct ph_name_locks *locks, struct ph_id user)
 {
     if (locks != NULL) {
-        sem_post(&locks->all[ph_hash_bytes(user) % LOCK_COUNT]);
+        sem_post(&locks->all[ph_hash_bytes(user.text) % LOCK_COUNT]);
     }
 }

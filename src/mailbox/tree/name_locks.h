@@ -9,6 +9,7 @@
 #define PH_MAILBOX_TREE_NAME_LOCKS_H
 
 #include "base/bytes.h"
+#include "base/id.h"
 
 struct ph_name_locks;
 
@@ -16,7 +17,7 @@ struct ph_name_locks *ph_name_locks_new(void);
 void ph_name_locks_free(struct ph_name_locks **locks);
 
 /* Blocks. Users share locks, so a thread may hold only one. Both functions do nothing if LOCKS is NULL. */
-void ph_names_lock(struct ph_name_locks *locks, struct ph_bytes user);
-void ph_names_unlock(struct ph_name_locks *locks, struct ph_bytes user);
+void ph_names_lock(struct ph_name_locks *locks, struct ph_id user);
+void ph_names_unlock(struct ph_name_locks *locks, struct ph_id user);
 
 #endif

@@ -13,13 +13,13 @@ static struct ph_bytes key_of(enum ph_note_kind kind, const struct ph_uuid *mail
     return ph_bytes_str(ph_arena_printf(arena, "!%c%s", (char)kind, id));
 }
 
-void ph_note_put(struct ph_bytes user, const struct ph_note *note, struct ph_plan *plan)
+void ph_note_put(struct ph_id user, const struct ph_note *note, struct ph_plan *plan)
 {
     const struct ph_record_entry entry = {key_of(note->kind, &note->mailbox, plan->arena), note->value};
     ph_record_put(plan, PH_RECORD_USES, user, entry.key, entry.value);
 }
 
-void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *mailbox,
+void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *mailbox,
                    struct ph_plan *plan)
 {
     const char *now_ms =
@@ -27,7 +27,7 @@ void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_bytes user, const s
     ph_note_put(user, &(struct ph_note){PH_NOTE_MOVED, *mailbox, ph_bytes_str(now_ms)}, plan);
 }
 
-void ph_notes_remove(struct ph_bytes user, const struct ph_uuid *mailbox, struct ph_plan *plan)
+void ph_notes_remove(struct ph_id user, const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
     ph_record_remove(plan, PH_RECORD_USES, user, key_of(PH_NOTE_FORMER_RULE, mailbox, plan->arena));
     ph_record_remove(plan, PH_RECORD_USES, user, key_of(PH_NOTE_HORIZON, mailbox, plan->arena));
@@ -50,7 +50,7 @@ static int take(const struct ph_record_entry *entry, void *ctx)
     return 0;
 }
 
-int ph_notes_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_notes_list(struct ph_mailboxes *mailboxes, struct ph_id user,
                   void (*each)(const struct ph_note *note, void *ctx), void *ctx, struct ph_error *err)
 {
     struct listing listing = {each, ctx};

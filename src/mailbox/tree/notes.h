@@ -23,18 +23,18 @@ struct ph_note {
     struct ph_bytes value;
 };
 
-void ph_note_put(struct ph_bytes user, const struct ph_note *note, struct ph_plan *plan);
+void ph_note_put(struct ph_id user, const struct ph_note *note, struct ph_plan *plan);
 /* Adds to PLAN that MAILBOX gets another name or special use now. */
-void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *mailbox,
+void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *mailbox,
                    struct ph_plan *plan);
 /* Adds that note for the mailboxes that gain or lose a special use because MAILBOX's name changes from FROM to TO. FROM is empty for
  * a creation. ph_uses_forget_mailbox does the same for a deletion. Defined in uses.c. */
-int ph_note_name_change(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *mailbox,
+int ph_note_name_change(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *mailbox,
                         struct ph_bytes from, struct ph_bytes to, struct ph_plan *plan,
                         struct ph_error *err) PH_MUST_USE;
-void ph_notes_remove(struct ph_bytes user, const struct ph_uuid *mailbox, struct ph_plan *plan);
+void ph_notes_remove(struct ph_id user, const struct ph_uuid *mailbox, struct ph_plan *plan);
 /* Calls EACH for all of USER's notes, in one read. A value lives during the call. */
-int ph_notes_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_notes_list(struct ph_mailboxes *mailboxes, struct ph_id user,
                   void (*each)(const struct ph_note *note, void *ctx), void *ctx,
                   struct ph_error *err) PH_MUST_USE;
 

@@ -19,7 +19,7 @@ enum { USES, SUBSCRIPTIONS, READS }; /* then those of the catalog, and those of 
 struct reading {
     const struct ph_overview_reader *reader;
     struct ph_uses *uses;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_mailbox_row inbox;
     bool has_inbox;
     PH_ARRAY(struct ph_mailbox) others;
@@ -115,12 +115,12 @@ static int read_once(struct ph_mailboxes *mailboxes, const struct ph_access *acc
                               .user = access->user,
                               .mailboxes = mailboxes,
                               .markers_missing = defaults};
-    const struct ph_value of_user[] = {ph_text(access->user)};
+    const struct ph_value of_user[] = {ph_text(access->user.text)};
     struct ph_db_read reads[READS + PH_CATALOG_READS + PH_SHARES_READS] = {
         [SUBSCRIPTIONS] = {PH_STMT_SUBSCRIPTION_LIST, 1, of_user},
     };
     *out_uses = (struct ph_uses){0};
-    if (access->user.len == 0) {
+    if (!ph_id_is_set(access->user)) {
         return ph_fail(err, PH_EINVALID, "a mailbox must have an owner");
     }
     ph_arena_init(&reading.names, 0);
@@ -155,9 +155,9 @@ int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     return result;
 }
 
-uint64_t ph_overview_version(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+uint64_t ph_overview_version(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     PH_LOCAL_ARENA(arena);
     const struct ph_db_read uses = ph_records_read(PH_RECORD_USES, user, PH_BYTES("/"), &arena);
-    return ph_db_folders_version(mailboxes->db, user, &uses.params[0].uuid);
+    return ph_db_folders_version(mailboxes->db, user.text, &uses.params[0].uuid);
 }

@@ -7,6 +7,7 @@
 #ifndef PH_MAILBOX_OVERVIEW_H
 #define PH_MAILBOX_OVERVIEW_H
 
+#include "base/id.h"
 #include "mailbox/tree/uses.h"
 
 /* Each is called as often as there is something; views live during the call. */
@@ -24,7 +25,7 @@ struct ph_overview_reader {
 
 /* Returns a number that changes before any write that ph_overview_read would see is acknowledged. Take it before the read. Only for a
  * store with `sees_all_changes`. Does not block. */
-uint64_t ph_overview_version(struct ph_mailboxes *mailboxes, struct ph_bytes user);
+uint64_t ph_overview_version(struct ph_mailboxes *mailboxes, struct ph_id user);
 
 /* OUT_USES: as ph_uses_read. Creates the default mailboxes first if that is due (mailbox/tree/defaults.h). */
 int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,

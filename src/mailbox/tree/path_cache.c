@@ -58,7 +58,7 @@ static bool has_path(const void *item, const void *key)
 {
     const struct slot *slot = item;
     const struct ph_mailbox_row *row = key;
-    return ph_bytes_eq(ph_bytes_of(slot->key, slot->user_len), row->user) &&
+    return ph_bytes_eq(ph_bytes_of(slot->key, slot->user_len), row->user.text) &&
            ph_bytes_eq(ph_bytes_of(slot->key + slot->user_len, slot->name_len), row->name);
 }
 
@@ -70,7 +70,7 @@ static uint64_t read_clock_us(const struct ph_path_cache *cache)
 static bool get(struct ph_path_cache *cache, uint64_t now_us, struct ph_mailbox_row *row,
                 uint64_t *out_ticket)
 {
-    const uint32_t hash = ph_hash_pair(row->user, row->name);
+    const uint32_t hash = ph_hash_pair(row->user.text, row->name);
     pthread_mutex_lock(&cache->lock);
     const struct slot *slot = ph_cache_get(&cache->slots, hash, has_path, row, now_us);
     if (slot != NULL) {
@@ -95,15 +95,15 @@ bool ph_path_cache_guess(struct ph_path_cache *cache, struct ph_mailbox_row *row
 
 void ph_path_cache_put(struct ph_path_cache *cache, const struct ph_mailbox_row *row, uint64_t ticket)
 {
-    char *key = ph_alloc(row->user.len + row->name.len);
-    memcpy(key, row->user.ptr, row->user.len);
-    memcpy(key + row->user.len, row->name.ptr, row->name.len);
+    char *key = ph_alloc(row->user.text.len + row->name.len);
+    memcpy(key, row->user.text.ptr, row->user.text.len);
+    memcpy(key + row->user.text.len, row->name.ptr, row->name.len);
     const struct slot slot = {.id = row->id,
                               .uid_validity = row->uid_validity,
-                              .user_len = (uint32_t)row->user.len,
+                              .user_len = (uint32_t)row->user.text.len,
                               .name_len = (uint32_t)row->name.len,
                               .key = key};
-    const uint32_t hash = ph_hash_pair(row->user, row->name);
+    const uint32_t hash = ph_hash_pair(row->user.text, row->name);
     const uint64_t now_us = read_clock_us(cache);
     pthread_mutex_lock(&cache->lock);
     if (ticket == cache->drops) {
@@ -120,7 +120,7 @@ void ph_path_cache_drop(struct ph_path_cache *cache, const struct ph_mailbox_row
     char *key = NULL;
     pthread_mutex_lock(&cache->lock);
     cache->drops++;
-    struct slot *slot = ph_cache_peek(&cache->slots, ph_hash_pair(row->user, row->name), has_path, row);
+    struct slot *slot = ph_cache_peek(&cache->slots, ph_hash_pair(row->user.text, row->name), has_path, row);
     if (slot != NULL) {
         key = slot->key;
         ph_cache_remove(&cache->slots, slot);

@@ -6,7 +6,6 @@
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/uid_validity.h"
-#include "mailbox/user/move-private.h"
 
 /* The time of a successor becomes a UIDVALIDITY, so it must exceed that of ROW. The rest is a hash of the name. Servers that give up
  * a name in the same second thus choose one successor, and not two mailboxes with the same name and UIDVALIDITY. */

@@ -44,7 +44,7 @@ static int compare_levels(const struct ph_mailbox_row *row, void *ctx)
     return PH_OK;
 }
 
-int ph_mailbox_name_resolve(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_mailbox_name_resolve(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                             struct ph_arena *arena, struct ph_bytes *out_name, struct ph_error *err)
 {
     PH_TRY(ph_mailbox_name_canonical(name, arena, out_name, err));

@@ -7,7 +7,7 @@
 
 /* Like ph_mailbox_name_canonical, but returns the spelling that USER's mailbox has, and an exact match before any other. Levels that
  * do not exist yet are in normalization form C. */
-int ph_mailbox_name_resolve(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+int ph_mailbox_name_resolve(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                             struct ph_arena *arena, struct ph_bytes *out_name,
                             struct ph_error *err) PH_MUST_USE;
 

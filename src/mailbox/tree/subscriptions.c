@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/local.h"
 #include "mailbox/acl/acl.h"
-#include "mailbox/acl/other_users.h"
+#include "mailbox/acl/owners.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
@@ -28,20 +28,33 @@ static bool has_james_rows(struct ph_mailboxes *mailboxes)
     return ph_mailboxes_caps(mailboxes)->has_james_names;
 }
 
-void ph_subscription_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
+static struct ph_bytes james_row(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
+                                 struct ph_arena *arena)
+{
+    return ph_james_subscription_format(ph_owner_address(mailboxes, user), name, arena);
+}
+
+void ph_subscription_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_id user,
                          struct ph_bytes name)
 {
-    ph_store_subscription_add(
-        plan, user, has_james_rows(mailboxes) ? ph_james_subscription_format(user, name, plan->arena) : name);
+    const struct ph_bytes kept = ph_owners_keep(mailboxes, user, name, plan->arena);
+    if (kept.len > 0) {
+        ph_store_subscription_add(
+            plan, user, has_james_rows(mailboxes) ? james_row(mailboxes, user, kept, plan->arena) : kept);
+    }
 }
 
 /* A shared keyspace can have the name in James's form, in plain form, or in both. */
-static void remove_rows(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
+static void remove_rows(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_id user,
                         struct ph_bytes name)
 {
-    ph_store_subscription_remove(plan, user, name);
+    const struct ph_bytes kept = ph_owners_keep(mailboxes, user, name, plan->arena);
+    if (kept.len == 0) {
+        return;
+    }
+    ph_store_subscription_remove(plan, user, kept);
     if (has_james_rows(mailboxes)) {
-        ph_store_subscription_remove(plan, user, ph_james_subscription_format(user, name, plan->arena));
+        ph_store_subscription_remove(plan, user, james_row(mailboxes, user, kept, plan->arena));
     }
 }
 
@@ -49,7 +62,7 @@ static void remove_rows(struct ph_mailboxes *mailboxes, struct ph_plan *plan, st
 struct markers {
     const char *prefix;
     struct ph_arena *arena;
-    struct ph_bytes user; /* whose markers were read last */
+    struct ph_id user; /* whose markers were read last */
     PH_ARRAY(struct ph_uuid) ids;
 };
 
@@ -71,11 +84,11 @@ static int add_marker(const struct ph_record_entry *entry, void *ctx)
 }
 
 /* Returns PH_ENOTFOUND if USER has no marker for MAILBOX. */
-static int find_marker(struct ph_mailboxes *mailboxes, struct markers *markers, struct ph_bytes user,
+static int find_marker(struct ph_mailboxes *mailboxes, struct markers *markers, struct ph_id user,
                        const struct ph_uuid *mailbox, struct ph_error *err)
 {
-    if (!ph_bytes_eq(markers->user, user)) {
-        markers->user = ph_arena_bytes(markers->arena, user);
+    if (!ph_id_eq(markers->user, user)) {
+        markers->user = ph_id_copy(markers->arena, user);
         markers->ids.count = 0;
         PH_TRY(ph_records_list(mailboxes->db, PH_RECORD_USES, user, ph_bytes_str(markers->prefix), add_marker,
                                markers, err));
@@ -89,7 +102,7 @@ static int find_marker(struct ph_mailboxes *mailboxes, struct markers *markers, 
 }
 
 /* Returns PH_OK if another user's MAILBOX is subscribed for USER without a row, and PH_ENOTFOUND if it is not. */
-static int check_automatic(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+static int check_automatic(struct ph_mailboxes *mailboxes, struct ph_id user,
                            const struct ph_mailbox *mailbox, struct markers *granted, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
@@ -119,13 +132,13 @@ int ph_subscription_grant(struct ph_mailboxes *mailboxes, const struct ph_access
 }
 
 /* Adds the change to PLAN if NAME is one that USER has without a row. Returns PH_ENOTFOUND for any other name. */
-static int set_automatic(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
+static int set_automatic(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_id user,
                          struct ph_bytes name, bool is_subscribed, struct ph_error *err)
 {
-    struct ph_bytes owner;
+    struct ph_id owner;
     struct ph_shares *shares;
-    ph_other_users_parse(user, name, plan->arena, &owner, &name);
-    if (ph_bytes_eq(owner, user)) {
+    (void)ph_owners_parse(mailboxes, user, name, plan->arena, &owner, &name);
+    if (ph_id_eq(owner, user)) {
         return PH_ENOTFOUND;
     }
     int result = ph_shares_get(mailboxes, user, &shares, err);
@@ -150,7 +163,7 @@ static int set_automatic(struct ph_mailboxes *mailboxes, struct ph_plan *plan, s
     return result;
 }
 
-int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                         struct ph_bytes name, bool is_subscribed, struct ph_error *err)
 {
     int result = ph_rights_check_owner(access, user, err);
@@ -161,6 +174,9 @@ int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *
     ph_arena_init(&arena, 0);
     struct ph_bytes canonical;
     result = ph_mailbox_name_resolve(mailboxes, user, name, &arena, &canonical, err);
+    if (result == PH_OK && is_subscribed && ph_owners_keep(mailboxes, user, canonical, &arena).len == 0) {
+        result = ph_fail(err, PH_EINVALID, "the name of another user's mailbox must contain a valid address");
+    }
     if (result == PH_OK) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
@@ -187,8 +203,8 @@ int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *
 }
 
 struct reader {
-    bool has_james_rows;
-    struct ph_bytes user;
+    struct ph_mailboxes *mailboxes;
+    struct ph_id user;
     int (*each)(struct ph_bytes name, void *ctx);
     void *ctx;
 };
@@ -196,20 +212,18 @@ struct reader {
 static int take_row(struct ph_bytes row, void *ctx)
 {
     const struct reader *reader = ctx;
-    if (!reader->has_james_rows) {
-        return reader->each(row, reader->ctx);
+    PH_LOCAL_ARENA(arena);
+    if (has_james_rows(reader->mailboxes)) {
+        row = ph_james_subscription_parse(ph_owner_address(reader->mailboxes, reader->user), row, &arena);
     }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = reader->each(ph_james_subscription_parse(reader->user, row, &arena), reader->ctx);
-    ph_arena_fini(&arena);
-    return result;
+    const struct ph_bytes name = ph_owners_show(reader->mailboxes, reader->user, row, &arena);
+    return name.len == 0 ? PH_OK : reader->each(name, reader->ctx);
 }
 
-int ph_subscription_take(struct ph_mailboxes *mailboxes, struct ph_rows *rows, struct ph_bytes user,
+int ph_subscription_take(struct ph_mailboxes *mailboxes, struct ph_rows *rows, struct ph_id user,
                          int (*each)(struct ph_bytes name, void *ctx), void *ctx, struct ph_error *err)
 {
-    struct reader reader = {has_james_rows(mailboxes), user, each, ctx};
+    struct reader reader = {mailboxes, user, each, ctx};
     return ph_store_subscription_take(rows, take_row, &reader, err);
 }
 
@@ -224,7 +238,7 @@ struct automatic {
 static int list_automatic(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct automatic *automatic = ctx;
-    const struct ph_bytes user = automatic->reader->user;
+    const struct ph_id user = automatic->reader->user;
     int result = check_automatic(automatic->mailboxes, user, mailbox, &automatic->granted, automatic->err);
     if (result != PH_OK) {
         return result == PH_ENOTFOUND ? PH_OK : result;
@@ -234,16 +248,16 @@ static int list_automatic(const struct ph_mailbox *mailbox, void *ctx)
         return result;
     }
     struct ph_buf name = PH_BUF(SIZE_MAX);
-    ph_other_users_put(&name, mailbox->user, mailbox->name);
+    ph_owners_put(automatic->mailboxes, &name, mailbox->user, mailbox->name);
     result = automatic->reader->each(ph_buf_view(&name), automatic->reader->ctx);
     ph_buf_fini(&name);
     return result;
 }
 
-int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                          int (*each)(struct ph_bytes name, void *ctx), void *ctx, struct ph_error *err)
 {
-    struct reader reader = {has_james_rows(mailboxes), user, each, ctx};
+    struct reader reader = {mailboxes, user, each, ctx};
     int result = ph_rights_check_owner(access, user, err);
     result = result == PH_OK
                  ? ph_store_subscription_list(ph_mailboxes_db(mailboxes), user, take_row, &reader, err)

@@ -13,10 +13,10 @@
 #include "mailbox/mailbox.h"
 
 /* PH_EINVALID for a name that breaks the rules. Nothing happens where it is so already. */
-int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_subscription_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                         struct ph_bytes name, bool is_subscribed, struct ph_error *err) PH_MUST_USE;
 /* Lists the names in no order; one may appear twice. EACH's first result that is not 0 ends the list and is returned. */
-int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                          int (*each)(struct ph_bytes name, void *ctx), void *ctx,
                          struct ph_error *err) PH_MUST_USE;
 
@@ -25,10 +25,10 @@ int ph_subscription_grant(struct ph_mailboxes *mailboxes, const struct ph_access
                           const struct ph_mailbox *mailbox, bool is_shared, struct ph_error *err) PH_MUST_USE;
 
 /* Adds to PLAN the write that subscribes USER to the canonical NAME. */
-void ph_subscription_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
+void ph_subscription_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_id user,
                          struct ph_bytes name);
 /* Like ph_subscription_list, for the ROWS of a SUBSCRIPTION_LIST. In a keyspace shared with James, both can report a name twice. */
-int ph_subscription_take(struct ph_mailboxes *mailboxes, struct ph_rows *rows, struct ph_bytes user,
+int ph_subscription_take(struct ph_mailboxes *mailboxes, struct ph_rows *rows, struct ph_id user,
                          int (*each)(struct ph_bytes name, void *ctx), void *ctx,
                          struct ph_error *err) PH_MUST_USE;
 

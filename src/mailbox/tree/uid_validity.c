@@ -54,18 +54,18 @@ void ph_uid_validity_adopt(struct ph_mailboxes *mailboxes, uint32_t value, struc
     }
 }
 
-static atomic_uint *changes_of(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+static atomic_uint *changes_of(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     const size_t slots = sizeof mailboxes->uid_validity_changes / sizeof mailboxes->uid_validity_changes[0];
-    return &mailboxes->uid_validity_changes[ph_hash_bytes(user) % slots];
+    return &mailboxes->uid_validity_changes[ph_hash_bytes(user.text) % slots];
 }
 
-void ph_uid_validity_note_change(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+void ph_uid_validity_note_change(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     atomic_fetch_add(changes_of(mailboxes, user), 1);
 }
 
-unsigned ph_uid_validity_changes(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+unsigned ph_uid_validity_changes(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     return atomic_load(changes_of(mailboxes, user));
 }

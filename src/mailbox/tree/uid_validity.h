@@ -24,9 +24,9 @@ void ph_uid_validity_adopt(struct ph_mailboxes *mailboxes, uint32_t value, struc
 /* ---- An import can replace the UIDVALIDITY of a mailbox that exists ---- */
 
 /* Records that a mailbox of USER may have another UIDVALIDITY now. Call it after dropping the cached paths and shares. */
-void ph_uid_validity_note_change(struct ph_mailboxes *mailboxes, struct ph_bytes user);
+void ph_uid_validity_note_change(struct ph_mailboxes *mailboxes, struct ph_id user);
 /* Returns a counter that starts at 0 and rises with each such change. Several users share one. Never blocks. */
-unsigned ph_uid_validity_changes(struct ph_mailboxes *mailboxes, struct ph_bytes user);
+unsigned ph_uid_validity_changes(struct ph_mailboxes *mailboxes, struct ph_id user);
 /* Reports whether the path cache has MAILBOX with its UIDVALIDITY, which is then newer than the changes counted so far. Never blocks. */
 bool ph_uid_validity_is_cached(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox);
 /* Reads whether the store has another UIDVALIDITY for MAILBOX, which may have been renamed. False if it was deleted. */

@@ -125,7 +125,7 @@ static int take_given(const struct ph_record_entry *entry, void *ctx)
     return 0;
 }
 
-static int read_given(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_uses *out_uses,
+static int read_given(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_uses *out_uses,
                       struct ph_error *err)
 {
     *out_uses = (struct ph_uses){0};
@@ -206,7 +206,7 @@ static int see(const struct ph_mailbox *mailbox, void *ctx)
     return 0;
 }
 
-static int read_all(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+static int read_all(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_uses *out_uses, struct ph_error *err)
 {
     int result = read_given(mailboxes, user, out_uses, err);
@@ -218,7 +218,7 @@ int ph_uses_get(struct ph_mailboxes *mailboxes, const struct ph_access *access,
 {
     struct ph_uses uses;
     *out_uses = 0;
-    if (!ph_bytes_eq(access->user, mailbox->user)) {
+    if (!ph_id_eq(access->user, mailbox->user)) {
         return PH_OK;
     }
     int result = read_all(mailboxes, access, access->user, &uses, err);
@@ -251,7 +251,7 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                 const struct ph_mailbox *mailbox, unsigned uses, struct ph_plan *plan, struct ph_error *err)
 {
     struct ph_uses before;
-    if (!access->is_administrator && !ph_bytes_eq(access->user, mailbox->user)) {
+    if (!access->is_administrator && !ph_id_eq(access->user, mailbox->user)) {
         return ph_fail(err, PH_EDENIED, "only the owner can set special-use attributes");
     }
     if (!ph_uses_are_possible(uses) || (uses != 0 && ph_mailbox_name_is_inbox(mailbox->name))) {
@@ -282,7 +282,7 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     return PH_OK;
 }
 
-void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan)
+void ph_uses_put(struct ph_id user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(mailbox, text);
@@ -342,7 +342,7 @@ static int see_other(const struct ph_mailbox_row *row, void *ctx)
 }
 
 /* CHANGE has the stored uses, before and after. */
-static int note_others(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct change *change,
+static int note_others(struct ph_mailboxes *mailboxes, struct ph_id user, struct change *change,
                        struct ph_bytes from, struct ph_bytes to, struct ph_plan *plan, struct ph_error *err)
 {
     if (from.len > 0) {
@@ -362,7 +362,7 @@ static int note_others(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
     return result;
 }
 
-int ph_note_name_change(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *mailbox,
+int ph_note_name_change(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *mailbox,
                         struct ph_bytes from, struct ph_bytes to, struct ph_plan *plan, struct ph_error *err)
 {
     if (!has_precedence(from) && !has_precedence(to)) {

@@ -72,9 +72,8 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                 const struct ph_mailbox *mailbox, unsigned uses, struct ph_plan *plan,
                 struct ph_error *err) PH_MUST_USE;
 /* ph_mailbox_create with uses from the start: both, or neither. */
-int ph_mailbox_create_for(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                          struct ph_bytes user, struct ph_bytes name, unsigned uses,
-                          struct ph_error *err) PH_MUST_USE;
+int ph_mailbox_create_for(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                          struct ph_bytes name, unsigned uses, struct ph_error *err) PH_MUST_USE;
 
 /* Adds to PLAN that the present name of MAILBOX implies no use for it. Adds nothing if that is so already, or if it was given a use.
  * Checks no rights. */
@@ -93,7 +92,7 @@ void ph_uses_take(const struct ph_record_entry *entry, struct ph_uses *uses);
 /* Reports whether USE was given to an existing mailbox, or explicitly to none. */
 bool ph_uses_is_settled(const struct ph_uses *uses, unsigned use);
 /* Adds to PLAN that MAILBOX has this one USE. Checks nothing, and leaves its other uses alone. */
-void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan);
+void ph_uses_put(struct ph_id user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan);
 bool ph_uses_take_order(const struct ph_record_entry *entry, struct ph_uuid *out_mailbox,
                         uint32_t *out_order);
 

@@ -3,7 +3,6 @@
 
 #include "account/records.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/user/move-private.h"
 #include "store/cluster/node_list.h"
 
 static struct ph_bytes key_of(struct ph_bytes name, struct ph_arena *arena)
@@ -18,7 +17,7 @@ static struct ph_bytes told_key(struct ph_bytes id, struct ph_arena *arena)
 
 struct listing {
     int (*each_device)(const struct ph_device_entry *device, void *ctx);
-    int (*each_user)(struct ph_bytes user, void *ctx);
+    int (*each_user)(struct ph_id user, void *ctx);
     void *ctx;
 };
 
@@ -29,7 +28,7 @@ static int give_device(const struct ph_record_entry *entry, void *ctx)
     return listing->each_device(&device, listing->ctx);
 }
 
-int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_id user,
                     int (*each)(const struct ph_device_entry *device, void *ctx), void *ctx,
                     struct ph_error *err)
 {
@@ -40,18 +39,18 @@ int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
 static int give_user(const struct ph_record_entry *entry, void *ctx)
 {
     const struct listing *listing = ctx;
-    return listing->each_user(entry->key, listing->ctx);
+    return listing->each_user(ph_id_stored(entry->key), listing->ctx);
 }
 
-int ph_devices_list_users(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
+int ph_devices_list_users(struct ph_mailboxes *mailboxes, int (*each)(struct ph_id user, void *ctx),
                           void *ctx, struct ph_error *err)
 {
     struct listing listing = {.each_user = each, .ctx = ctx};
-    return ph_records_list(mailboxes->db, PH_RECORD_PUSH_INDEX, PH_BYTES(""), PH_BYTES(""), give_user,
-                           &listing, err);
+    return ph_records_list(mailboxes->db, PH_RECORD_PUSH_INDEX, PH_NO_ID, PH_BYTES(""), give_user, &listing,
+                           err);
 }
 
-int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
+int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct ph_id user, void *ctx),
                             void *ctx, struct ph_error *err)
 {
     return !mailboxes->caps.sees_all_changes
@@ -60,7 +59,7 @@ int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct p
 }
 
 /* Precedes the change, so that a failure leaves nothing unrecorded. Servers act on a record repeatedly until it expires. */
-static int record_change(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+static int record_change(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     if (mailboxes->caps.sees_all_changes) {
         return PH_OK;
@@ -69,7 +68,7 @@ static int record_change(struct ph_mailboxes *mailboxes, struct ph_bytes user, s
     return ph_store_push_notice_put(mailboxes->db, &id, user, err);
 }
 
-static int change(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
+static int change(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id,
                   const struct ph_bytes *text, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -78,7 +77,7 @@ static int change(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct p
     ph_plan_init(&plan, &arena);
     if (text != NULL) {
         ph_record_put(&plan, PH_RECORD_PUSH, user, key_of(id, &arena), *text);
-        ph_record_put(&plan, PH_RECORD_PUSH_INDEX, user, user, PH_BYTES("1"));
+        ph_record_put(&plan, PH_RECORD_PUSH_INDEX, user, user.text, PH_BYTES("1"));
     } else {
         ph_record_remove(&plan, PH_RECORD_PUSH, user, key_of(id, &arena));
         ph_record_remove(&plan, PH_RECORD_PUSH, user, told_key(id, &arena));
@@ -89,13 +88,13 @@ static int change(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct p
     return result;
 }
 
-int ph_device_put(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_device_entry *device,
+int ph_device_put(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_device_entry *device,
                   struct ph_error *err)
 {
     return change(mailboxes, user, device->id, &device->text, err);
 }
 
-int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
+int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id,
                      struct ph_error *err)
 {
     return change(mailboxes, user, id, NULL, err);
@@ -103,7 +102,7 @@ int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, struc
 
 /* ---- What they were told ---- */
 
-int ph_device_get_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
+int ph_device_get_told(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id,
                        uint64_t *out_told, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -114,8 +113,8 @@ int ph_device_get_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
     return result;
 }
 
-int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
-                       uint64_t told, struct ph_error *err)
+int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id, uint64_t told,
+                       struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -130,7 +129,7 @@ int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 
 /* ---- Of a user who goes ---- */
 
-int ph_devices_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_devices_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                            struct ph_error *err)
 {
     const int result = ph_record_unlist(mailboxes->db, plan, PH_RECORD_PUSH_INDEX, user, err);
@@ -138,40 +137,4 @@ int ph_devices_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
         ph_records_remove(plan, PH_RECORD_PUSH, user);
     }
     return result < 0 ? result : PH_OK;
-}
-
-/* ---- Renaming a user ---- */
-
-struct moving {
-    struct ph_plan plan;
-    struct ph_bytes to;
-};
-
-static int copy_device(const struct ph_record_entry *entry, void *ctx)
-{
-    struct moving *moving = ctx;
-    ph_record_put(&moving->plan, PH_RECORD_PUSH, moving->to, entry->key, entry->value);
-    return 0;
-}
-
-/* The states that the devices were last sent are not moved: the account id changes. */
-int ph_devices_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                         struct ph_error *err)
-{
-    struct moving moving = {.to = to};
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&moving.plan, &arena);
-    int result =
-        ph_records_list(mailboxes->db, PH_RECORD_PUSH, from, PH_BYTES("/"), copy_device, &moving, err);
-    if (moving.plan.count > 0) {
-        ph_record_put(&moving.plan, PH_RECORD_PUSH_INDEX, to, to, PH_BYTES("1"));
-        result = result == PH_OK ? record_change(mailboxes, to, err) : result;
-    }
-    result = result == PH_OK ? ph_devices_forget_user(mailboxes, from, &moving.plan, err) : result;
-    if (result == PH_OK && moving.plan.count > 0) {
-        result = ph_db_apply(mailboxes->db, &moving.plan, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
 }

@@ -15,32 +15,32 @@ struct ph_device_entry {
 };
 
 /* EACH's first result that is not 0 ends it and is returned; views live during the call. */
-int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_id user,
                     int (*each)(const struct ph_device_entry *device, void *ctx), void *ctx,
                     struct ph_error *err) PH_MUST_USE;
 /* In the place of the one with this id. */
-int ph_device_put(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_device_entry *device,
+int ph_device_put(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_device_entry *device,
                   struct ph_error *err) PH_MUST_USE;
-int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
+int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id,
                      struct ph_error *err) PH_MUST_USE;
 
 /* What a device was told last, by whichever server: a number that stands for it, 0 where nobody knows. It goes with the device. */
-int ph_device_get_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
+int ph_device_get_told(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id,
                        uint64_t *out_told, struct ph_error *err) PH_MUST_USE;
-int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
-                       uint64_t told, struct ph_error *err) PH_MUST_USE;
+int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id, uint64_t told,
+                       struct ph_error *err) PH_MUST_USE;
 
-/* Every user that has, or had, some. */
-int ph_devices_list_users(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
+/* Every user that has, or had, some. The id may have ended. */
+int ph_devices_list_users(struct ph_mailboxes *mailboxes, int (*each)(struct ph_id user, void *ctx),
                           void *ctx, struct ph_error *err) PH_MUST_USE;
 
 /* Calls EACH for the users whose devices changed in the last three minutes, possibly more than once. PH_ENOTFOUND: the store has
  * no complete record of that, so the caller must list all users. */
-int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
+int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct ph_id user, void *ctx),
                             void *ctx, struct ph_error *err) PH_MUST_USE;
 
 /* For the mailbox layer. */
-int ph_devices_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_devices_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                            struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -4,7 +4,7 @@
 #include "account/records.h"
 #include "mailbox/mailbox-private.h"
 
-int ph_duplicates_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes key,
+int ph_duplicates_find(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes key,
                        struct ph_error *err)
 {
     const struct ph_record_mark mark = {PH_RECORD_DUPLICATES, user, key};
@@ -15,7 +15,7 @@ int ph_duplicates_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
     return result < 0 ? result : PH_OK;
 }
 
-void ph_duplicates_add(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes key,
+void ph_duplicates_add(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes key,
                        uint64_t seconds, struct ph_plan *plan)
 {
     ph_record_mark(mailboxes->db, mailboxes->clock, plan,

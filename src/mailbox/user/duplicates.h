@@ -9,10 +9,10 @@
 #include "mailbox/mailbox.h"
 
 /* PH_OK: KEY is recorded and has not expired. PH_ENOTFOUND: it is not. */
-int ph_duplicates_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes key,
+int ph_duplicates_find(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes key,
                        struct ph_error *err) PH_MUST_USE;
 /* Adds the record to PLAN. It is written only if the rest of the plan is. */
-void ph_duplicates_add(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes key,
+void ph_duplicates_add(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes key,
                        uint64_t seconds, struct ph_plan *plan);
 
 #endif

@@ -14,7 +14,7 @@ bool ph_james_usage_is_kept(const struct ph_mailboxes *mailboxes)
     return ph_db_has_james_tables(mailboxes->db, PH_JAMES_USAGE_3_8 | PH_JAMES_USAGE_3_9);
 }
 
-static void change(const struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_james_usage by,
+static void change(const struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_james_usage by,
                    enum ph_plan_stage stage, struct ph_plan *plan)
 {
     for (size_t i = 0; i < PH_JAMES_USAGE_TABLES; i++) {
@@ -24,7 +24,7 @@ static void change(const struct ph_mailboxes *mailboxes, struct ph_bytes user, s
     }
 }
 
-void ph_james_usage_add(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *added,
+void ph_james_usage_add(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *added,
                         struct ph_plan *plan)
 {
     const struct ph_james_usage by = {(int64_t)added->messages, (int64_t)added->octets};
@@ -36,8 +36,8 @@ static struct ph_james_usage negative(const struct ph_usage *usage)
     return (struct ph_james_usage){-(int64_t)usage->messages, -(int64_t)usage->octets};
 }
 
-void ph_james_usage_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                           const struct ph_usage *removed, struct ph_plan *plan)
+void ph_james_usage_remove(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *removed,
+                           struct ph_plan *plan)
 {
     change(mailboxes, user, negative(removed), PH_STAGE_REMOVE_PROJECTION, plan);
 }
@@ -73,7 +73,7 @@ int ph_james_usage_remove_from(struct ph_mailboxes *mailboxes, const struct ph_u
 
 /* ---- Repair ---- */
 
-static int read_counters(struct ph_db *db, struct ph_bytes user,
+static int read_counters(struct ph_db *db, struct ph_id user,
                          struct ph_james_usage out_counters[PH_JAMES_USAGE_TABLES], struct ph_error *err)
 {
     for (size_t i = 0; i < PH_JAMES_USAGE_TABLES; i++) {
@@ -85,7 +85,7 @@ static int read_counters(struct ph_db *db, struct ph_bytes user,
     return PH_OK;
 }
 
-int ph_james_usage_compare(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_james_usage_compare(struct ph_mailboxes *mailboxes, struct ph_id user,
                            struct ph_james_usage_drift *out_drift, struct ph_error *err)
 {
     struct ph_james_usage before[PH_JAMES_USAGE_TABLES];
@@ -118,7 +118,7 @@ bool ph_james_usage_has_drift(const struct ph_james_usage_drift *drift)
     return !is_zero(drift->missing[0]) || !is_zero(drift->missing[1]);
 }
 
-int ph_james_usage_correct(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_james_usage_correct(struct ph_mailboxes *mailboxes, struct ph_id user,
                            const struct ph_james_usage_drift *drift, struct ph_error *err)
 {
     PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 1024};

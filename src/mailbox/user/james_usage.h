@@ -18,11 +18,11 @@
 bool ph_james_usage_is_kept(const struct ph_mailboxes *mailboxes);
 
 /* Counts the messages that PLAN adds to USER's mailboxes. */
-void ph_james_usage_add(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *added,
+void ph_james_usage_add(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *added,
                         struct ph_plan *plan);
 /* Subtracts the messages whose listing rows PLAN removes from USER's mailboxes. */
-void ph_james_usage_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                           const struct ph_usage *removed, struct ph_plan *plan);
+void ph_james_usage_remove(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *removed,
+                           struct ph_plan *plan);
 
 /* Adds ROW to *REMOVED. Blocks if the row lacks its size. */
 int ph_james_usage_tally(struct ph_mailboxes *mailboxes, const struct ph_message_row *row,
@@ -42,11 +42,11 @@ struct ph_james_usage_drift {
     bool is_busy; /* the counters changed during every read, so `missing` is unknown and zero */
 };
 
-int ph_james_usage_compare(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_james_usage_compare(struct ph_mailboxes *mailboxes, struct ph_id user,
                            struct ph_james_usage_drift *out_drift, struct ph_error *err) PH_MUST_USE;
 bool ph_james_usage_has_drift(const struct ph_james_usage_drift *drift);
 /* Sends the updates that remove DRIFT. Read the counters again to learn whether they arrived. */
-int ph_james_usage_correct(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+int ph_james_usage_correct(struct ph_mailboxes *mailboxes, struct ph_id user,
                            const struct ph_james_usage_drift *drift, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -43,13 +43,13 @@ static void take_newest(const struct ph_rows *rows, unsigned first, unsigned cou
     }
 }
 
-int ph_james_vacation_get(struct ph_db *db, struct ph_bytes user, struct ph_arena *arena,
+int ph_james_vacation_get(struct ph_db *db, struct ph_id user, struct ph_arena *arena,
                           struct ph_vacation *out_vacation, int64_t *out_written_us, struct ph_error *err)
 {
     struct ph_rows *rows;
     *out_vacation = (struct ph_vacation){0};
     *out_written_us = 0;
-    int result = ph_db_query(db, &rows, err, PH_STMT_VACATION_GET, ph_text(user));
+    int result = ph_db_query(db, &rows, err, PH_STMT_VACATION_GET, ph_text(user.text));
     if (result != PH_OK) {
         return result;
     }
@@ -65,7 +65,7 @@ int ph_james_vacation_get(struct ph_db *db, struct ph_bytes user, struct ph_aren
 }
 
 int ph_james_vacation_list(struct ph_db *db,
-                           void (*each)(struct ph_bytes user, const struct ph_vacation *vacation, void *ctx),
+                           void (*each)(struct ph_id user, const struct ph_vacation *vacation, void *ctx),
                            void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows;
@@ -75,9 +75,9 @@ int ph_james_vacation_list(struct ph_db *db,
     }
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_vacation vacation = {0};
-        struct ph_bytes user;
+        struct ph_id user;
         take_period(rows, &vacation);
-        if (vacation.is_enabled && ph_row_bytes(rows, COLUMN_USER, &user)) {
+        if (vacation.is_enabled && ph_row_bytes(rows, COLUMN_USER, &user.text)) {
             each(user, &vacation, ctx);
         }
     }
@@ -90,29 +90,29 @@ static struct ph_value text_or_null(struct ph_bytes text)
     return text.ptr == NULL ? ph_null() : ph_text(text);
 }
 
-void ph_james_vacation_put(struct ph_plan *plan, struct ph_bytes user, const struct ph_vacation *vacation)
+void ph_james_vacation_put(struct ph_plan *plan, struct ph_id user, const struct ph_vacation *vacation)
 {
-    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_VACATION_PUT, ph_text(user), ph_bool(vacation->is_enabled),
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_VACATION_PUT, ph_text(user.text), ph_bool(vacation->is_enabled),
                 text_or_null(vacation->subject), text_or_null(vacation->text), text_or_null(vacation->html),
                 ph_bool(vacation->from_ms != 0), ph_time_ms(vacation->from_ms), ph_bool(vacation->to_ms != 0),
                 ph_time_ms(vacation->to_ms));
 }
 
-void ph_james_vacation_remove(struct ph_plan *plan, struct ph_bytes user)
+void ph_james_vacation_remove(struct ph_plan *plan, struct ph_id user)
 {
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_VACATION_DELETE, ph_text(user));
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_VACATION_DELETE, ph_text(user.text));
 }
 
-void ph_james_vacation_clear_replies(struct ph_plan *plan, struct ph_bytes user)
+void ph_james_vacation_clear_replies(struct ph_plan *plan, struct ph_id user)
 {
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_VACATION_REPLY_DELETE_ALL, ph_text(user));
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_VACATION_REPLY_DELETE_ALL, ph_text(user.text));
 }
 
-int ph_james_vacation_has_replied(struct ph_db *db, struct ph_bytes user, struct ph_bytes sender,
+int ph_james_vacation_has_replied(struct ph_db *db, struct ph_id user, struct ph_bytes sender,
                                   bool *out_has_replied, struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result = ph_db_query(db, &rows, err, PH_STMT_VACATION_REPLY_GET, ph_text(user), ph_text(sender));
+    int result = ph_db_query(db, &rows, err, PH_STMT_VACATION_REPLY_GET, ph_text(user.text), ph_text(sender));
     if (result == PH_OK) {
         result = ph_rows_next(rows, err);
         *out_has_replied = result == 1;
@@ -121,9 +121,9 @@ int ph_james_vacation_has_replied(struct ph_db *db, struct ph_bytes user, struct
     return result < 0 ? result : PH_OK;
 }
 
-void ph_james_vacation_record_reply(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes sender,
+void ph_james_vacation_record_reply(struct ph_plan *plan, struct ph_id user, struct ph_bytes sender,
                                     int64_t seconds)
 {
-    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_VACATION_REPLY_PUT, ph_text(user), ph_text(sender),
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_VACATION_REPLY_PUT, ph_text(user.text), ph_text(sender),
                 ph_i64(seconds));
 }

@@ -10,21 +10,21 @@
 #include "mailbox/user/vacation.h"
 
 /* Reads USER's settings into ARENA. *OUT_WRITTEN_US is the time of their last change, or 0 if there are none. */
-int ph_james_vacation_get(struct ph_db *db, struct ph_bytes user, struct ph_arena *arena,
+int ph_james_vacation_get(struct ph_db *db, struct ph_id user, struct ph_arena *arena,
                           struct ph_vacation *out_vacation, int64_t *out_written_us,
                           struct ph_error *err) PH_MUST_USE;
 /* Calls EACH for every enabled vacation, with its dates but without its texts. */
 int ph_james_vacation_list(struct ph_db *db,
-                           void (*each)(struct ph_bytes user, const struct ph_vacation *vacation, void *ctx),
+                           void (*each)(struct ph_id user, const struct ph_vacation *vacation, void *ctx),
                            void *ctx, struct ph_error *err) PH_MUST_USE;
-void ph_james_vacation_put(struct ph_plan *plan, struct ph_bytes user, const struct ph_vacation *vacation);
-void ph_james_vacation_remove(struct ph_plan *plan, struct ph_bytes user);
+void ph_james_vacation_put(struct ph_plan *plan, struct ph_id user, const struct ph_vacation *vacation);
+void ph_james_vacation_remove(struct ph_plan *plan, struct ph_id user);
 
-void ph_james_vacation_clear_replies(struct ph_plan *plan, struct ph_bytes user);
-int ph_james_vacation_has_replied(struct ph_db *db, struct ph_bytes user, struct ph_bytes sender,
+void ph_james_vacation_clear_replies(struct ph_plan *plan, struct ph_id user);
+int ph_james_vacation_has_replied(struct ph_db *db, struct ph_id user, struct ph_bytes sender,
                                   bool *out_has_replied, struct ph_error *err) PH_MUST_USE;
 /* Records a reply to SENDER, for SECONDS. */
-void ph_james_vacation_record_reply(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes sender,
+void ph_james_vacation_record_reply(struct ph_plan *plan, struct ph_id user, struct ph_bytes sender,
                                     int64_t seconds);
 
 #endif

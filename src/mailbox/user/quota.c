@@ -7,8 +7,10 @@
 #include "mailbox/user/quota.h"
 
 #include "account/account_state.h"
+#include "account/domain_settings.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/hidden.h"
+#include "mailbox/owner.h"
 #include "mailbox/user/quotas.h"
 #include "net/pool.h"
 #include "store/account/james_limit.h"
@@ -133,13 +135,14 @@ static void describe_usage(uint64_t used, uint64_t max, const char *unit, char o
     }
 }
 
-int ph_quota_refuse(const char *name, const struct ph_quota *quota, struct ph_error *err)
+int ph_quota_refuse(struct ph_bytes name, const struct ph_quota *quota, struct ph_error *err)
 {
     char messages[USAGE_TEXT_BYTES];
     char bytes[USAGE_TEXT_BYTES];
     describe_usage(quota->usage.messages, quota->max[PH_QUOTA_MESSAGES], "messages", messages);
     describe_usage(quota->usage.octets, quota->max[PH_QUOTA_OCTETS], "bytes", bytes);
-    return ph_fail(err, PH_EOVERQUOTA, "%s is over quota: %s, %s", name, messages, bytes);
+    return ph_fail(err, PH_EOVERQUOTA, "%.*s is over quota: %s, %s", (int)name.len, (const char *)name.ptr,
+                   messages, bytes);
 }
 
 static void pause_without_lock(struct ph_quotas *quotas, unsigned tries)
@@ -163,11 +166,11 @@ static int check_own(struct ph_quotas *quotas, struct ph_quota_account *account,
             return PH_OK;
         }
         if (!is_old && ph_quota_account_is_true(quotas, account)) {
-            return ph_quota_refuse(account->user, &account->quota, err);
+            return ph_quota_refuse(ph_owner_address(quotas->mailboxes, account->user), &account->quota, err);
         }
         if (tries == TRIES_MAX) {
             ph_quota_account_doubt(quotas, account);
-            return ph_quota_refuse(account->user, &account->quota, err);
+            return ph_quota_refuse(ph_owner_address(quotas->mailboxes, account->user), &account->quota, err);
         }
         if (tries > 0) {
             pause_without_lock(quotas, tries);
@@ -193,7 +196,7 @@ static int check(struct ph_quotas *quotas, struct ph_quota_account *account,
     return result;
 }
 
-int ph_quota_look(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *more,
+int ph_quota_look(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *more,
                   struct ph_error *err)
 {
     struct ph_quotas *quotas = mailboxes->quotas;
@@ -224,7 +227,7 @@ static void tell_crossed(struct ph_quotas *quotas, const struct ph_quota_account
 {
     pthread_mutex_lock(&quotas->watch_lock);
     if (quotas->crossed != NULL) {
-        quotas->crossed(quotas->crossed_ctx, ph_bytes_of(account->user, account->user_len), percent);
+        quotas->crossed(quotas->crossed_ctx, account->user, percent);
     }
     pthread_mutex_unlock(&quotas->watch_lock);
 }
@@ -273,7 +276,7 @@ static struct ph_usage taken_in_domain(const struct ph_plan *plan, const struct 
     return sum;
 }
 
-int ph_quota_take(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *more,
+int ph_quota_take(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_usage *more,
                   enum ph_quota_how how, struct ph_plan *plan, struct ph_error *err)
 {
     struct ph_quotas *quotas = mailboxes->quotas;
@@ -315,7 +318,7 @@ void ph_quota_give_back(struct ph_plan *plan)
 struct freeing {
     struct ph_plan_hook hook;
     struct ph_quotas *quotas;
-    struct ph_bytes user;
+    struct ph_id user;
 };
 
 static void freed(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
@@ -332,19 +335,26 @@ static void freed(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     pthread_mutex_unlock(&freeing->quotas->lock);
 }
 
-void ph_quota_free_up(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan)
+void ph_quota_free_up(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan)
 {
     if (!ph_quota_is_in_use(mailboxes)) {
         return;
     }
     struct freeing *freeing = ph_arena_zalloc(plan->arena, sizeof *freeing);
-    *freeing = (struct freeing){{.done = freed}, mailboxes->quotas, ph_arena_bytes(plan->arena, user)};
+    *freeing = (struct freeing){{.done = freed}, mailboxes->quotas, ph_id_copy(plan->arena, user)};
     ph_plan_hook_add(plan, &freeing->hook);
 }
 
 /* ---- Asking, setting ---- */
 
-int ph_quota_get_limits(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,
+int ph_quota_read_limits(struct ph_mailboxes *mailboxes, struct ph_id user,
+                         struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT], struct ph_error *err)
+{
+    return ph_store_quota_limits_get(mailboxes->db, user, ph_domain_of(ph_owner_address(mailboxes, user)),
+                                     out_limits, err);
+}
+
+int ph_quota_get_limits(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_quota *out_quota,
                         struct ph_error *err)
 {
     struct ph_quotas *quotas = mailboxes->quotas;
@@ -357,7 +367,7 @@ int ph_quota_get_limits(struct ph_mailboxes *mailboxes, struct ph_bytes user, st
     return result;
 }
 
-int ph_quota_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_quota_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                  struct ph_quota *out_quota, struct ph_error *err)
 {
     struct ph_quotas *quotas = mailboxes->quotas;
@@ -393,7 +403,7 @@ int ph_quota_get(struct ph_mailboxes *mailboxes, const struct ph_access *access,
 }
 
 void ph_quota_watch(struct ph_mailboxes *mailboxes,
-                    void (*crossed)(void *ctx, struct ph_bytes user, unsigned percent), void *ctx)
+                    void (*crossed)(void *ctx, struct ph_id user, unsigned percent), void *ctx)
 {
     struct ph_quotas *quotas = mailboxes->quotas;
     pthread_mutex_lock(&quotas->watch_lock);

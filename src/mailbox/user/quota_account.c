@@ -22,7 +22,7 @@ static uint64_t now_us(const struct ph_quotas *quotas)
 static bool has_user(const void *item, const void *key)
 {
     const struct ph_quota_account *account = item;
-    return ph_bytes_eq(ph_bytes_of(account->user, account->user_len), *(const struct ph_bytes *)key);
+    return ph_id_eq(account->user, *(const struct ph_id *)key);
 }
 
 static void drop_unused(struct ph_quotas *quotas)
@@ -43,22 +43,22 @@ static void drop_unused(struct ph_quotas *quotas)
     }
 }
 
-struct ph_quota_account *ph_quota_account_find(struct ph_quotas *quotas, struct ph_bytes user)
+struct ph_quota_account *ph_quota_account_find(struct ph_quotas *quotas, struct ph_id user)
 {
-    return ph_map_find(&quotas->accounts, ph_hash_bytes(user), has_user, &user);
+    return ph_map_find(&quotas->accounts, ph_hash_bytes(user.text), has_user, &user);
 }
 
-struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct ph_bytes user)
+struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct ph_id user)
 {
     struct ph_quota_account *account = ph_quota_account_find(quotas, user);
     if (account == NULL) {
         if (quotas->accounts.count - quotas->member_count >= PH_QUOTA_ACCOUNTS_MAX) {
             drop_unused(quotas);
         }
-        account = ph_zalloc(sizeof *account + user.len + 1);
-        memcpy(account->user, user.ptr, user.len);
-        account->user_len = user.len;
-        ph_map_add(&quotas->accounts, &account->node, ph_hash_bytes(user));
+        account = ph_zalloc(sizeof *account + user.text.len);
+        account->user.text =
+            ph_bytes_of(memcpy(account->user_text, user.text.ptr, user.text.len), user.text.len);
+        ph_map_add(&quotas->accounts, &account->node, ph_hash_bytes(user.text));
     }
     ph_quota_total_join(quotas, account);
     account->users++;
@@ -82,8 +82,7 @@ int ph_quota_account_limits(struct ph_quotas *quotas, struct ph_quota_account *a
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT];
     uint64_t generation = quotas->generation;
     pthread_mutex_unlock(&quotas->lock);
-    int result = ph_store_quota_limits_get(quotas->mailboxes->db,
-                                           ph_bytes_of(account->user, account->user_len), limits, err);
+    int result = ph_quota_read_limits(quotas->mailboxes, account->user, limits, err);
     pthread_mutex_lock(&quotas->lock);
     if (result != PH_OK) {
         return result;
@@ -118,8 +117,8 @@ int ph_quota_account_usage(struct ph_quotas *quotas, struct ph_quota_account *ac
     struct ph_usage found;
     account->is_stale = false;
     pthread_mutex_unlock(&quotas->lock);
-    int result = ph_counts_usage(quotas->mailboxes, ph_bytes_of(account->user, account->user_len), &found,
-                                 may_be_unknown ? &is_unknown : NULL, err);
+    int result =
+        ph_counts_usage(quotas->mailboxes, account->user, &found, may_be_unknown ? &is_unknown : NULL, err);
     pthread_mutex_lock(&quotas->lock);
     if (result != PH_OK) {
         account->is_stale = true;

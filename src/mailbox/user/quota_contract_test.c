@@ -16,6 +16,7 @@
 #include "mailbox/test_mail.h"
 #include "mailbox/user/quota.h"
 
+#define ID(text) ph_id_stored(ph_bytes_str(text))
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"
 #define HEADER "Subject: tea\r\n\r\n"
@@ -62,8 +63,7 @@ static int deliver(struct fixture *f, const char *user)
 static struct ph_quota quota_of(struct fixture *f, const char *user)
 {
     struct ph_quota quota;
-    if (ph_quota_get(f->mail.mailboxes, &ph_test_mail_administrator, ph_bytes_str(user), &quota, &f->err) !=
-        PH_OK) {
+    if (ph_quota_get(f->mail.mailboxes, &ph_test_mail_administrator, ID(user), &quota, &f->err) != PH_OK) {
         fail_msg("%s", f->err.text);
     }
     return quota;
@@ -171,8 +171,8 @@ static void only_an_administrator_sets_limits(void **state)
     assert_int_equal(ph_quota_set(f->mail.mailboxes, &alice, PH_QUOTA_USER, PH_BYTES(ALICE),
                                   PH_QUOTA_MESSAGES, &max, &f->err),
                      PH_EDENIED);
-    assert_int_equal(ph_quota_get(f->mail.mailboxes, &alice, PH_BYTES(ALICE), &quota, &f->err), PH_OK);
-    assert_int_equal(ph_quota_get(f->mail.mailboxes, &alice, PH_BYTES(BOB), &quota, &f->err), PH_EDENIED);
+    assert_int_equal(ph_quota_get(f->mail.mailboxes, &alice, ID(ALICE), &quota, &f->err), PH_OK);
+    assert_int_equal(ph_quota_get(f->mail.mailboxes, &alice, ID(BOB), &quota, &f->err), PH_EDENIED);
     assert_int_equal(ph_test_count(f->mail.store.db, PH_STMT_USAGE_OF_USER), 0);
 }
 
@@ -225,7 +225,7 @@ static void a_copy_needs_room_and_a_move_within_the_account_does_not(void **stat
     struct ph_mailbox work;
     size_t done;
     struct ph_access alice = ph_test_mail_access(ALICE);
-    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &alice, PH_BYTES(ALICE), PH_BYTES("Work"), &f->err),
+    assert_int_equal(ph_mailbox_create(f->mail.mailboxes, &alice, ID(ALICE), PH_BYTES("Work"), &f->err),
                      PH_OK);
     ph_test_mail_open(&f->mail, ALICE, "INBOX", &inbox);
     ph_test_mail_open(&f->mail, ALICE, "Work", &work);
@@ -255,7 +255,7 @@ static void what_is_not_submitted_is_given_back(void **state)
     struct ph_plan plan;
     limit(f, PH_QUOTA_USER, ALICE, PH_QUOTA_MESSAGES, 2);
     ph_plan_init(&plan, &f->mail.arena);
-    assert_int_equal(ph_quota_take(f->mail.mailboxes, PH_BYTES(ALICE), &usage, PH_QUOTA_KEEP, &plan, &f->err),
+    assert_int_equal(ph_quota_take(f->mail.mailboxes, ID(ALICE), &usage, PH_QUOTA_KEEP, &plan, &f->err),
                      PH_OK);
     assert_int_equal(deliver(f, ALICE), PH_EOVERQUOTA);
     ph_quota_give_back(&plan);
@@ -272,13 +272,13 @@ static void one_message_may_pass_the_limit_where_that_is_asked_for(void **state)
     struct ph_plan plan;
     limit(f, PH_QUOTA_USER, ALICE, PH_QUOTA_OCTETS, 100);
     ph_plan_init(&plan, &f->mail.arena);
-    assert_int_equal(ph_quota_take(f->mail.mailboxes, PH_BYTES(ALICE), &usage, PH_QUOTA_KEEP, &plan, &f->err),
+    assert_int_equal(ph_quota_take(f->mail.mailboxes, ID(ALICE), &usage, PH_QUOTA_KEEP, &plan, &f->err),
                      PH_EOVERQUOTA);
-    assert_int_equal(ph_quota_take(f->mail.mailboxes, PH_BYTES(ALICE), &usage, PH_QUOTA_LAST, &plan, &f->err),
+    assert_int_equal(ph_quota_take(f->mail.mailboxes, ID(ALICE), &usage, PH_QUOTA_LAST, &plan, &f->err),
                      PH_OK);
-    assert_int_equal(ph_quota_take(f->mail.mailboxes, PH_BYTES(ALICE), &usage, PH_QUOTA_LAST, &plan, &f->err),
+    assert_int_equal(ph_quota_take(f->mail.mailboxes, ID(ALICE), &usage, PH_QUOTA_LAST, &plan, &f->err),
                      PH_EOVERQUOTA);
-    assert_int_equal(ph_quota_take(f->mail.mailboxes, PH_BYTES(ALICE), &usage, PH_QUOTA_PASS, &plan, &f->err),
+    assert_int_equal(ph_quota_take(f->mail.mailboxes, ID(ALICE), &usage, PH_QUOTA_PASS, &plan, &f->err),
                      PH_OK);
     ph_quota_give_back(&plan);
 }
@@ -329,12 +329,12 @@ static void whoever_asks_while_a_plan_is_under_way_waits_for_it_once(void **stat
     limit(f, PH_QUOTA_USER, ALICE, PH_QUOTA_MESSAGES, 2);
     assert_int_equal(deliver(f, ALICE), PH_OK);
     ph_plan_init(&plan, &f->mail.arena);
-    assert_int_equal(ph_quota_take(f->mail.mailboxes, PH_BYTES(ALICE), &usage, PH_QUOTA_KEEP, &plan, &f->err),
+    assert_int_equal(ph_quota_take(f->mail.mailboxes, ID(ALICE), &usage, PH_QUOTA_KEEP, &plan, &f->err),
                      PH_OK);
-    assert_int_equal(ph_quota_look(f->mail.mailboxes, PH_BYTES(ALICE), &usage, &f->err), PH_EOVERQUOTA);
+    assert_int_equal(ph_quota_look(f->mail.mailboxes, ID(ALICE), &usage, &f->err), PH_EOVERQUOTA);
     uint64_t once = count_asked(f);
     for (unsigned i = 0; i < 10; i++) {
-        assert_int_equal(ph_quota_look(f->mail.mailboxes, PH_BYTES(ALICE), &usage, &f->err), PH_EOVERQUOTA);
+        assert_int_equal(ph_quota_look(f->mail.mailboxes, ID(ALICE), &usage, &f->err), PH_EOVERQUOTA);
         assert_int_equal(quota_of(f, ALICE).usage.messages, 2);
     }
     assert_int_equal(count_asked(f), once);
@@ -350,10 +350,10 @@ struct told {
     unsigned percent;
 };
 
-static void note(void *ctx, struct ph_bytes user, unsigned percent)
+static void note(void *ctx, struct ph_id user, unsigned percent)
 {
     struct told *told = ctx;
-    assert_true(ph_bytes_eq(user, PH_BYTES(ALICE)));
+    assert_true(ph_id_eq(user, ID(ALICE)));
     told->count++;
     told->percent = percent;
 }

@@ -15,6 +15,7 @@
 #include "base/jobs.h"
 #include "base/local.h"
 #include "base/mem.h"
+#include "mailbox/owner.h"
 #include "mailbox/user/quotas.h"
 #include "net/pool.h"
 
@@ -73,9 +74,9 @@ static struct ph_quota_total *find(struct ph_quotas *quotas, struct ph_bytes dom
     return total;
 }
 
-static struct ph_bytes domain_of(const struct ph_quota_account *account)
+static struct ph_bytes domain_of(const struct ph_quotas *quotas, struct ph_id user)
 {
-    return ph_domain_of(ph_bytes_of(account->user, account->user_len));
+    return ph_domain_of(ph_owner_address(quotas->mailboxes, user));
 }
 
 /* Once a total is kept, it is kept up to date even if its limit is removed. */
@@ -137,11 +138,15 @@ static void assign(struct ph_quota_account *account, struct ph_quota_total *tota
 
 void ph_quota_total_join(struct ph_quotas *quotas, struct ph_quota_account *account)
 {
+    if (quotas->totals.count == 0) {
+        return;
+    }
+    const struct ph_bytes domain = domain_of(quotas, account->user);
     const uint64_t mark =
-        quotas->totals.count == 0 ? 0 : quotas->totals.count + ph_customers_mark(quotas->mailboxes->accounts);
+        quotas->totals.count + ph_customers_mark(quotas->mailboxes->accounts) + ph_hash_bytes(domain);
     if (account->total_mark != mark) {
         account->total_mark = mark;
-        assign(account, find(quotas, domain_of(account), false));
+        assign(account, find(quotas, domain, false));
     }
 }
 
@@ -168,14 +173,33 @@ void ph_quota_total_suspect(struct ph_quota_account *account)
     total->last_suspect = account;
 }
 
-void ph_quota_total_forget_user(struct ph_quotas *quotas, struct ph_bytes user)
+/* Moves ACCOUNT to the total of its present domain, which then reads its usage. */
+static void follow_domain(struct ph_quotas *quotas, struct ph_quota_account *account, bool is_suspect)
 {
-    struct ph_quota_total *total = quotas->totals.count == 0 ? NULL : find(quotas, ph_domain_of(user), false);
-    if (total != NULL) {
-        struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+    const struct ph_quota_total *before = account->total;
+    ph_quota_total_join(quotas, account);
+    if (account->total != NULL && (is_suspect || account->total != before)) {
         ph_quota_total_suspect(account);
+        account->total->may_be_low = true;
+    }
+}
+
+void ph_quota_total_forget_user(struct ph_quotas *quotas, struct ph_id user)
+{
+    if (quotas->totals.count == 0) {
+        return;
+    }
+    if (ph_id_is_set(user)) {
+        struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+        follow_domain(quotas, account, true);
         ph_quota_account_release(account);
-        total->may_be_low = true;
+        return;
+    }
+    for (uint32_t i = 0; i < PH_QUOTA_BUCKETS; i++) {
+        for (struct ph_map_node *node = ph_map_bucket(&quotas->accounts, i); node != NULL;
+             node = node->next) {
+            follow_domain(quotas, (struct ph_quota_account *)node, false);
+        }
     }
 }
 
@@ -201,7 +225,7 @@ static int read_suspect(struct ph_quota_total *total, struct ph_error *err)
 
 /* ---- Counting ---- */
 
-static int count_user(struct ph_bytes user, void *ctx)
+static int count_user(struct ph_id user, void *ctx)
 {
     struct ph_quotas *quotas = ctx;
     struct ph_error ignored = {0};
@@ -262,7 +286,7 @@ static struct ph_quota_total *total_of(struct ph_quotas *quotas, struct ph_quota
 {
     ph_quota_total_join(quotas, account);
     if (account->total == NULL) {
-        assign(account, find(quotas, domain_of(account), true));
+        assign(account, find(quotas, domain_of(quotas, account->user), true));
     }
     return account->total;
 }
@@ -298,7 +322,7 @@ int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *acco
                          const struct ph_quota_request *request, struct ph_error *err)
 {
     struct ph_quota quota;
-    if (!read_limits(quotas, domain_of(account), &quota)) {
+    if (!read_limits(quotas, domain_of(quotas, account->user), &quota)) {
         return PH_OK;
     }
     struct ph_quota_total *total = total_of(quotas, account);
@@ -315,14 +339,14 @@ int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *acco
         PH_TRY(read_suspect(total, err));
     }
     return fits(total, request, &quota) ? PH_OK
-                                        : ph_quota_refuse(strrchr(account->user, '@') + 1, &quota, err);
+                                        : ph_quota_refuse(domain_of(quotas, account->user), &quota, err);
 }
 
-int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,
+int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_quota *out_quota,
                        struct ph_error *err)
 {
     struct ph_quotas *quotas = mailboxes->quotas;
-    if (!read_limits(quotas, ph_domain_of(user), out_quota)) {
+    if (!read_limits(quotas, domain_of(quotas, user), out_quota)) {
         return PH_OK;
     }
     pthread_mutex_lock(&quotas->lock);

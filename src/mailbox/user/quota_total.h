@@ -9,7 +9,7 @@
 #include "mailbox/user/quota.h"
 
 /* Gets the limits of USER's domain and, if it has any, its usage as this server knows it. `sources` is not set. */
-int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,
+int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_quota *out_quota,
                        struct ph_error *err) PH_MUST_USE;
 
 #endif

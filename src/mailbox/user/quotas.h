@@ -40,9 +40,9 @@ struct ph_quota_account {
     struct ph_usage counted;      /* its part of that total */
     bool is_suspect;              /* that part may be wrong */
     struct ph_quota_account *next_suspect;
-    uint64_t total_mark; /* of the customers and the totals, when `total` was looked up */
-    size_t user_len;
-    char user[];
+    uint64_t total_mark; /* of the customers, the totals and its domain, when `total` was looked up */
+    struct ph_id user;
+    char user_text[];
 };
 
 struct ph_quotas {
@@ -62,7 +62,7 @@ struct ph_quotas {
     atomic_bool is_stopping;
     /* Held while it is called. */
     pthread_mutex_t watch_lock;
-    void (*crossed)(void *ctx, struct ph_bytes user, unsigned percent);
+    void (*crossed)(void *ctx, struct ph_id user, unsigned percent);
     void *crossed_ctx;
 };
 
@@ -70,13 +70,13 @@ struct ph_quotas *ph_quotas_new(struct ph_mailboxes *mailboxes, const struct ph_
 void ph_quotas_free(struct ph_quotas **quotas);
 
 /* Sum the current usage of all mailboxes of USER from their rows. */
-int ph_quota_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+int ph_quota_read_usage(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_usage *out_usage,
                         struct ph_error *err) PH_MUST_USE;
 
 /* quota_account.c. All with the lock, which those that read the store give up meanwhile. */
 /* NULL: nothing is known of him. */
-struct ph_quota_account *ph_quota_account_find(struct ph_quotas *quotas, struct ph_bytes user);
-struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct ph_bytes user);
+struct ph_quota_account *ph_quota_account_find(struct ph_quotas *quotas, struct ph_id user);
+struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct ph_id user);
 void ph_quota_account_release(struct ph_quota_account *account);
 /* Reads them where they are not known, or not any more. */
 int ph_quota_account_limits(struct ph_quotas *quotas, struct ph_quota_account *account,
@@ -98,8 +98,8 @@ void ph_usage_add(struct ph_usage *usage, const struct ph_usage *more);
 void ph_usage_subtract(struct ph_usage *usage, const struct ph_usage *less);
 bool ph_quota_is_unlimited(const struct ph_quota *quota);
 bool ph_quota_fits(const struct ph_quota *quota, const struct ph_usage *more, enum ph_quota_how how);
-/* Returns PH_EOVERQUOTA for the user or domain NAME. */
-int ph_quota_refuse(const char *name, const struct ph_quota *quota, struct ph_error *err);
+/* Returns PH_EOVERQUOTA for the address or domain NAME. */
+int ph_quota_refuse(struct ph_bytes name, const struct ph_quota *quota, struct ph_error *err);
 
 /* quota_total.c. These two are called without the lock. */
 bool ph_quota_totals_are_in_use(struct ph_quotas *quotas);
@@ -122,7 +122,7 @@ void ph_quota_total_change(struct ph_quota_account *account, const struct ph_usa
                            const struct ph_usage *less);
 /* Notes that ACCOUNT may have less mail than was counted. */
 void ph_quota_total_suspect(struct ph_quota_account *account);
-/* Notes that USER may have any amount of mail, after a rename or a removal. */
-void ph_quota_total_forget_user(struct ph_quotas *quotas, struct ph_bytes user);
+/* Notes that USER may have any amount of mail or another domain, after a removal or a rename. With PH_NO_ID, any user may have another domain. */
+void ph_quota_total_forget_user(struct ph_quotas *quotas, struct ph_id user);
 
 #endif

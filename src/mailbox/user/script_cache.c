@@ -11,7 +11,7 @@ enum { ENTRIES_MAX = 65536, WAYS = 8 };
 
 struct entry {
     struct ph_cache_entry header;
-    char *user;
+    char *user; /* the text of an id */
     char *name; /* NULL: no active script */
     uint64_t state;
 };
@@ -24,7 +24,7 @@ struct ph_script_cache {
 
 static bool has_user(const void *item, const void *key)
 {
-    return ph_bytes_eq(ph_bytes_str(((const struct entry *)item)->user), *(const struct ph_bytes *)key);
+    return ph_bytes_eq(ph_bytes_str(((const struct entry *)item)->user), ((const struct ph_id *)key)->text);
 }
 
 static void release(void *item)
@@ -57,11 +57,12 @@ void ph_script_cache_free(struct ph_script_cache **cache)
     }
 }
 
-bool ph_script_cache_get(struct ph_script_cache *cache, struct ph_bytes user, uint64_t now_us,
+bool ph_script_cache_get(struct ph_script_cache *cache, struct ph_id user, uint64_t now_us,
                          struct ph_active_script *out_active, uint64_t *out_generation)
 {
     pthread_mutex_lock(&cache->lock);
-    const struct entry *entry = ph_cache_get(&cache->entries, ph_hash_bytes(user), has_user, &user, now_us);
+    const struct entry *entry =
+        ph_cache_get(&cache->entries, ph_hash_bytes(user.text), has_user, &user, now_us);
     if (entry != NULL) {
         out_active->exists = entry->name != NULL;
         out_active->state = entry->state;
@@ -73,27 +74,27 @@ bool ph_script_cache_get(struct ph_script_cache *cache, struct ph_bytes user, ui
     return entry != NULL;
 }
 
-void ph_script_cache_put(struct ph_script_cache *cache, struct ph_bytes user, uint64_t now_us,
+void ph_script_cache_put(struct ph_script_cache *cache, struct ph_id user, uint64_t now_us,
                          const struct ph_active_script *active, uint64_t generation)
 {
     const struct entry entry = {
-        .user = ph_bytes_dup(user),
+        .user = ph_bytes_dup(user.text),
         .name = active->exists ? ph_bytes_dup(ph_bytes_of(active->name, active->name_len)) : NULL,
         .state = active->state,
     };
     struct entry unused = entry;
     pthread_mutex_lock(&cache->lock);
     if (cache->generation == generation) {
-        ph_cache_put(&cache->entries, ph_hash_bytes(user), has_user, &user, now_us, &entry, &unused);
+        ph_cache_put(&cache->entries, ph_hash_bytes(user.text), has_user, &user, now_us, &entry, &unused);
     }
     pthread_mutex_unlock(&cache->lock);
     release(&unused);
 }
 
-void ph_script_cache_invalidate(struct ph_script_cache *cache, struct ph_bytes user)
+void ph_script_cache_invalidate(struct ph_script_cache *cache, struct ph_id user)
 {
     pthread_mutex_lock(&cache->lock);
-    struct entry *entry = ph_cache_peek(&cache->entries, ph_hash_bytes(user), has_user, &user);
+    struct entry *entry = ph_cache_peek(&cache->entries, ph_hash_bytes(user.text), has_user, &user);
     if (entry != NULL) {
         release(entry);
         ph_cache_remove(&cache->entries, entry);

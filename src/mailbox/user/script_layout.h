@@ -11,12 +11,17 @@
 /* One user's scripts as they were read, and the plan that changes them. */
 struct ph_script_catalog {
     struct ph_mailboxes *mailboxes;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_arena *arena;
     PH_ARRAY(struct ph_script_info) scripts; /* sorted by name; read() leaves is_active unset */
     struct ph_bytes active;                  /* empty: none; it may name a script that no longer exists */
     struct ph_plan plan;
     const struct ph_script_layout *layout;
+};
+
+struct ph_script_text {
+    struct ph_bytes content;
+    struct ph_bytes references; /* see ph_scripts_put */
 };
 
 struct ph_script_layout {
@@ -26,14 +31,14 @@ struct ph_script_layout {
     /* Fills the catalog's scripts and active. */
     int (*read)(struct ph_script_catalog *catalog, struct ph_error *err);
     /* Does not need read(). PH_ENOTFOUND, without a text. */
-    int (*get)(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
+    int (*get)(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_script_text *out_text,
                struct ph_error *err);
     /* Reads the limit on the total size of the user's scripts. NULL: there is none. */
     int (*quota)(struct ph_script_catalog *catalog, uint64_t *out_bytes, struct ph_error *err);
 
     /* These add to the catalog's plan. put() replaces OLD_BYTES of content; SCRIPT's version is ignored. */
     void (*put)(struct ph_script_catalog *catalog, const struct ph_script_info *script,
-                struct ph_bytes content, uint64_t old_bytes);
+                struct ph_script_text text, uint64_t old_bytes);
     void (*remove)(struct ph_script_catalog *catalog, const struct ph_script_info *script);
     /* Either may be NULL. */
     void (*activate)(struct ph_script_catalog *catalog, const struct ph_script_info *old,

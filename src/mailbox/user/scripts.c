@@ -13,7 +13,6 @@
 #include "base/utf8.h"
 #include "db/james_tables.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/user/move-private.h"
 #include "mailbox/user/script_cache.h"
 #include "mailbox/user/script_layout.h"
 
@@ -100,7 +99,7 @@ static uint64_t state_of(const struct ph_script_list *list)
     return state;
 }
 
-static struct ph_script_catalog catalog_of(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+static struct ph_script_catalog catalog_of(struct ph_mailboxes *mailboxes, struct ph_id user,
                                            struct ph_arena *arena)
 {
     return (struct ph_script_catalog){
@@ -126,7 +125,7 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_script_list
     return PH_OK;
 }
 
-static int read_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
+static int read_list(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_arena *arena,
                      struct ph_script_list *out_list, struct ph_error *err)
 {
     struct ph_script_catalog catalog = catalog_of(mailboxes, user, arena);
@@ -135,7 +134,7 @@ static int read_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, struc
     return result;
 }
 
-int ph_scripts_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_scripts_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_arena *arena, struct ph_script_list *out_list, struct ph_error *err)
 {
     *out_list = (struct ph_script_list){0};
@@ -152,26 +151,40 @@ static int fail_not_found(struct ph_bytes name, struct ph_error *err)
                    (const char *)name.ptr);
 }
 
-static int read_content(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
-                        struct ph_error *err)
+static int read_content(struct ph_script_catalog *catalog, struct ph_bytes name,
+                        struct ph_script_text *out_text, struct ph_error *err)
 {
     int result = ph_script_name_check(name, NULL) == PH_OK
-                     ? catalog->layout->get(catalog, name, out_content, err)
+                     ? catalog->layout->get(catalog, name, out_text, err)
                      : PH_ENOTFOUND;
     return result == PH_ENOTFOUND ? fail_not_found(name, err) : result;
 }
 
-int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_scripts_get_with_references(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                                   struct ph_id user, struct ph_bytes name, struct ph_arena *arena,
+                                   struct ph_bytes *out_content, struct ph_bytes *out_references,
+                                   struct ph_error *err)
+{
+    struct ph_script_catalog catalog = catalog_of(mailboxes, user, arena);
+    struct ph_script_text text = {0};
+    PH_TRY(ph_rights_check_owner(access, user, err));
+    PH_TRY(read_content(&catalog, name, &text, err));
+    *out_content = text.content;
+    *out_references = text.references;
+    return PH_OK;
+}
+
+int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                    struct ph_bytes name, struct ph_arena *arena, struct ph_bytes *out_content,
                    struct ph_error *err)
 {
-    struct ph_script_catalog catalog = catalog_of(mailboxes, user, arena);
-    PH_TRY(ph_rights_check_owner(access, user, err));
-    return read_content(&catalog, name, out_content, err);
+    struct ph_bytes references;
+    return ph_scripts_get_with_references(mailboxes, access, user, name, arena, out_content, &references,
+                                          err);
 }
 
-int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                      struct ph_active_script *out_active, struct ph_error *err)
+int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_active_script *out_active,
+                      struct ph_error *err)
 {
     struct ph_scripts *scripts = mailboxes->scripts;
     const uint64_t now_us = ph_mono_us(mailboxes->clock);
@@ -211,11 +224,11 @@ struct change {
 
 /* Locks and reads USER's scripts. ACCESS is NULL for the server itself. end_change must follow, also after a failure. */
 static int begin_change(struct change *change, struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                        struct ph_bytes user, struct ph_error *err)
+                        struct ph_id user, struct ph_error *err)
 {
     *change = (struct change){
         .catalog = catalog_of(mailboxes, user, &change->arena),
-        .lock = &mailboxes->scripts->locks[ph_hash_bytes(user) % LOCKS],
+        .lock = &mailboxes->scripts->locks[ph_hash_bytes(user.text) % LOCKS],
     };
     ph_arena_init(&change->arena, 0);
     ph_plan_init(&change->catalog.plan, &change->arena);
@@ -232,7 +245,7 @@ static int end_change(struct change *change, int result, struct ph_error *err)
         struct ph_scripts *scripts = catalog->mailboxes->scripts;
         atomic_store(&scripts->is_in_use, true);
         ph_account_announce_with(ph_mailboxes_account_states(catalog->mailboxes), &catalog->plan,
-                                 PH_ACCOUNT_SCRIPTS_CHANGED, catalog->user);
+                                 PH_ACCOUNT_SCRIPTS_CHANGED, catalog->user.text);
         result = ph_db_apply(catalog->mailboxes->db, &catalog->plan, err);
         ph_script_cache_invalidate(scripts->cache, catalog->user); /* a failed plan may have applied too */
     }
@@ -275,16 +288,15 @@ static int check_space(struct change *change, struct ph_bytes name, uint64_t siz
     return check_quota(change, old, size_bytes, err);
 }
 
-int ph_scripts_check_space(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                           struct ph_bytes user, struct ph_bytes name, uint64_t size_bytes,
-                           struct ph_error *err)
+int ph_scripts_check_space(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                           struct ph_bytes name, uint64_t size_bytes, struct ph_error *err)
 {
     struct change change;
     int result = begin_change(&change, mailboxes, access, user, err);
     return end_change(&change, result == PH_OK ? check_space(&change, name, size_bytes, err) : result, err);
 }
 
-static int read_info(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+static int read_info(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes name,
                      struct ph_script_info *out_info, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
@@ -300,9 +312,9 @@ static int read_info(struct ph_mailboxes *mailboxes, struct ph_bytes user, struc
     return result;
 }
 
-int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
-                   struct ph_bytes name, struct ph_bytes content, struct ph_script_info *out_info,
-                   struct ph_error *err)
+int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
+                   struct ph_bytes name, struct ph_bytes content, struct ph_bytes references,
+                   struct ph_script_info *out_info, struct ph_error *err)
 {
     struct change change;
     int result = begin_change(&change, mailboxes, access, user, err);
@@ -316,7 +328,8 @@ int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *acces
             old != NULL ? *old
                         : (struct ph_script_info){.id = ph_uuid_gen_next(mailboxes->ids), .name = name};
         script.stored_us = ph_real_us(mailboxes->clock);
-        change.catalog.layout->put(&change.catalog, &script, content, script.size_bytes);
+        change.catalog.layout->put(&change.catalog, &script, (struct ph_script_text){content, references},
+                                   script.size_bytes);
         /* A race between nodes can leave a deleted script's name as the active one. A new script must not inherit that. */
         if (old == NULL && ph_bytes_eq(change.catalog.active, name)) {
             change.catalog.layout->activate(&change.catalog, NULL, NULL);
@@ -326,7 +339,7 @@ int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *acces
     return result == PH_OK && out_info != NULL ? read_info(mailboxes, user, name, out_info, err) : result;
 }
 
-int ph_scripts_activate(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_scripts_activate(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                         struct ph_bytes name, struct ph_error *err)
 {
     struct change change;
@@ -346,7 +359,7 @@ static int plan_rename(struct change *change, struct ph_bytes name, struct ph_by
                        struct ph_error *err)
 {
     const struct ph_script_info *script = ph_script_list_find(&change->list, name);
-    struct ph_bytes content = {0};
+    struct ph_script_text text = {0};
     if (script == NULL) {
         return fail_not_found(name, err);
     }
@@ -354,10 +367,10 @@ static int plan_rename(struct change *change, struct ph_bytes name, struct ph_by
         return ph_fail(err, PH_ECONFLICT, "a script with the new name already exists");
     }
     PH_TRY(ph_script_name_check(new_name, err));
-    PH_TRY(read_content(&change->catalog, name, &content, err));
+    PH_TRY(read_content(&change->catalog, name, &text, err));
     struct ph_script_info renamed = *script;
     renamed.name = new_name;
-    change->catalog.layout->put(&change->catalog, &renamed, content, 0);
+    change->catalog.layout->put(&change->catalog, &renamed, text, 0);
     if (script->is_active || ph_bytes_eq(change->catalog.active, new_name)) {
         change->catalog.layout->activate(&change->catalog, NULL, script->is_active ? &renamed : NULL);
     }
@@ -365,7 +378,7 @@ static int plan_rename(struct change *change, struct ph_bytes name, struct ph_by
     return PH_OK;
 }
 
-int ph_scripts_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_scripts_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, struct ph_bytes new_name, struct ph_error *err)
 {
     struct change change;
@@ -373,7 +386,7 @@ int ph_scripts_rename(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     return end_change(&change, result == PH_OK ? plan_rename(&change, name, new_name, err) : result, err);
 }
 
-int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, struct ph_error *err)
 {
     struct change change;
@@ -389,7 +402,7 @@ int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     return end_change(&change, result, err);
 }
 
-int ph_scripts_remove_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+int ph_scripts_remove_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
     struct change change;
     int result = begin_change(&change, mailboxes, NULL, user, err);
@@ -405,12 +418,12 @@ void ph_scripts_forget_all_cached(struct ph_mailboxes *mailboxes)
     ph_script_cache_clear(mailboxes->scripts->cache);
 }
 
-void ph_scripts_forget_cached(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+void ph_scripts_forget_cached(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     ph_script_cache_invalidate(mailboxes->scripts->cache, user);
 }
 
-void ph_scripts_note_change(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+void ph_scripts_note_change(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     atomic_store(&mailboxes->scripts->is_in_use, true);
     ph_scripts_forget_cached(mailboxes, user);

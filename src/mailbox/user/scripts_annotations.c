@@ -2,7 +2,7 @@
 /*
  * Stores scripts as records (account/records.h), which every store can hold:
  *
- *     /content/NAME        the script
+ *     /content/NAME        the script; if it has references: NUL, the references, NUL, the script
  *     /index/active        the name of the active script
  *     /index/script/NAME   "id version size time"; without the time, that of the id counts
  *
@@ -12,6 +12,7 @@
 #include <xxhash.h>
 
 #include "account/records.h"
+#include "base/local.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/script_layout.h"
 
@@ -28,13 +29,17 @@ static struct ph_bytes key_of(struct ph_script_catalog *catalog, const char *pre
         ph_arena_printf(catalog->arena, "%s%.*s", prefix, (int)name.len, (const char *)name.ptr));
 }
 
+static bool starts_with_nul(struct ph_bytes text)
+{
+    return text.len > 0 && text.ptr[0] == '\0';
+}
+
 /* ---- Reading ---- */
 
 static int is_in_use(struct ph_db *db, bool *out_is_in_use, struct ph_error *err)
 {
     uint64_t flag = 0;
-    const int result =
-        ph_record_get_number(db, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""), &flag, err);
+    const int result = ph_record_get_number(db, PH_RECORD_SCRIPTS_IN_USE, PH_NO_ID, PH_BYTES(""), &flag, err);
     *out_is_in_use = flag != 0;
     return result;
 }
@@ -74,11 +79,19 @@ static int read_index(struct ph_script_catalog *catalog, struct ph_error *err)
                            take_index_entry, &reader, err);
 }
 
-static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
+static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_script_text *out_text,
                struct ph_error *err)
 {
-    return ph_record_get_bytes(catalog->mailboxes->db, PH_RECORD_SCRIPTS, catalog->user,
-                               key_of(catalog, CONTENT_PREFIX, name), catalog->arena, out_content, err);
+    struct ph_bytes value;
+    PH_TRY(ph_record_get_bytes(catalog->mailboxes->db, PH_RECORD_SCRIPTS, catalog->user,
+                               key_of(catalog, CONTENT_PREFIX, name), catalog->arena, &value, err));
+    *out_text = (struct ph_script_text){.content = value};
+    if (starts_with_nul(value)) {
+        value = ph_bytes_from(value, 1);
+        out_text->references = ph_bytes_first(value, ph_bytes_find(value, '\0'));
+        out_text->content = ph_bytes_from(value, out_text->references.len + 1);
+    }
+    return PH_OK;
 }
 
 /* ---- Writing ---- */
@@ -95,20 +108,33 @@ static void remove_entry(struct ph_script_catalog *catalog, struct ph_bytes key)
     ph_record_write(&catalog->plan, PH_STAGE_PROJECTION, PH_RECORD_SCRIPTS, catalog->user, key, NULL);
 }
 
+static struct ph_bytes value_of(struct ph_script_text text, struct ph_arena *arena)
+{
+    if (text.references.len == 0 && !starts_with_nul(text.content)) {
+        return text.content;
+    }
+    PH_LOCAL_BUF(value, SIZE_MAX);
+    ph_buf_byte(&value, '\0');
+    ph_buf_bytes(&value, text.references);
+    ph_buf_byte(&value, '\0');
+    ph_buf_bytes(&value, text.content);
+    return ph_arena_bytes(arena, ph_buf_view(&value));
+}
+
 static void put(struct ph_script_catalog *catalog, const struct ph_script_info *script,
-                struct ph_bytes content, uint64_t old_bytes)
+                struct ph_script_text text, uint64_t old_bytes)
 {
     (void)old_bytes;
     char id[PH_UUID_TEXT_LEN + 1];
-    const unsigned long long version =
-        XXH3_64bits(content.len > 0 ? content.ptr : (const void *)"", content.len);
+    const struct ph_bytes value = value_of(text, catalog->arena);
+    const unsigned long long version = XXH3_64bits(value.len > 0 ? value.ptr : (const void *)"", value.len);
     ph_uuid_format(&script->id, id);
     /* In an earlier stage, so that no script exists without the flag. */
-    ph_record_write(&catalog->plan, PH_STAGE_CONTENT, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""),
+    ph_record_write(&catalog->plan, PH_STAGE_CONTENT, PH_RECORD_SCRIPTS_IN_USE, PH_NO_ID, PH_BYTES(""),
                     &PH_BYTES("1"));
-    put_entry(catalog, key_of(catalog, CONTENT_PREFIX, script->name), content);
+    put_entry(catalog, key_of(catalog, CONTENT_PREFIX, script->name), value);
     put_entry(catalog, key_of(catalog, SCRIPT_PREFIX, script->name),
-              ph_bytes_str(ph_arena_printf(catalog->arena, "%s %llu %zu %llu", id, version, content.len,
+              ph_bytes_str(ph_arena_printf(catalog->arena, "%s %llu %zu %llu", id, version, text.content.len,
                                            (unsigned long long)script->stored_us)));
 }
 

@@ -55,8 +55,8 @@ static int read_text(struct ph_script_catalog *catalog, ph_stmt_id stmt, const s
 static int read_scripts(struct ph_script_catalog *catalog, struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result =
-        ph_db_query(catalog->mailboxes->db, &rows, err, PH_STMT_SCRIPT_JAMES_LIST, ph_text(catalog->user));
+    int result = ph_db_query(catalog->mailboxes->db, &rows, err, PH_STMT_SCRIPT_JAMES_LIST,
+                             ph_text(catalog->user.text));
     if (result != PH_OK) {
         return result;
     }
@@ -98,9 +98,11 @@ static void derive_ids(struct ph_script_catalog *catalog)
     const struct ph_script_list list = {catalog->scripts.items, catalog->scripts.count, 0};
     for (size_t i = 0; i < list.count; i++) {
         if (ph_uuid_eq(&list.items[i].id, &(struct ph_uuid){{0}})) {
-            struct ph_uuid id = ph_uuid_from_name(PH_BYTES("#sieve-id"), catalog->user, list.items[i].name);
+            struct ph_uuid id =
+                ph_uuid_from_name(PH_BYTES("#sieve-id"), catalog->user.text, list.items[i].name);
             while (ph_script_list_find_id(&list, &id) != NULL) {
-                id = ph_uuid_from_name(PH_BYTES("#sieve-id"), catalog->user, ph_bytes_of(id.b, sizeof id.b));
+                id = ph_uuid_from_name(PH_BYTES("#sieve-id"), catalog->user.text,
+                                       ph_bytes_of(id.b, sizeof id.b));
             }
             list.items[i].id = id;
         }
@@ -113,7 +115,7 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_error *err)
     if (catalog->scripts.count == 0) {
         return PH_OK;
     }
-    const struct ph_value user = ph_text(catalog->user);
+    const struct ph_value user = ph_text(catalog->user.text);
     int result = read_text(catalog, PH_STMT_SCRIPT_JAMES_ACTIVE_GET, &user, 1, &catalog->active, err);
     if (result == PH_OK || result == PH_ENOTFOUND) {
         result = ph_records_list(catalog->mailboxes->db, PH_RECORD_SCRIPT_IDS, catalog->user, PH_BYTES(""),
@@ -123,11 +125,12 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_error *err)
     return result;
 }
 
-static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
+static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_script_text *out_text,
                struct ph_error *err)
 {
-    const struct ph_value params[] = {ph_text(catalog->user), ph_text(name)};
-    return read_text(catalog, PH_STMT_SCRIPT_JAMES_GET, params, 2, out_content, err);
+    const struct ph_value params[] = {ph_text(catalog->user.text), ph_text(name)};
+    *out_text = (struct ph_script_text){0};
+    return read_text(catalog, PH_STMT_SCRIPT_JAMES_GET, params, 2, &out_text->content, err);
 }
 
 /* Leaves *BYTES unchanged if there is no row. */
@@ -153,14 +156,14 @@ static int quota(struct ph_script_catalog *catalog, uint64_t *out_bytes, struct 
     struct ph_db *db = catalog->mailboxes->db;
     *out_bytes = UINT64_MAX;
     if (ph_db_has_james_tables(db, PH_JAMES_READS_LIMITS_3_9)) {
-        PH_TRY(ph_store_james_sieve_limit(db, PH_BYTES(""), out_bytes, err));
+        PH_TRY(ph_store_james_sieve_limit(db, PH_NO_ID, out_bytes, err));
         return ph_store_james_sieve_limit(db, catalog->user, out_bytes, err);
     }
     if (!ph_db_has_james_tables(db, PH_JAMES_SIEVE_QUOTA_3_8)) {
         return PH_OK;
     }
     PH_TRY(read_quota(db, PH_STMT_SCRIPT_JAMES_DEFAULT_QUOTA_GET, PH_BYTES("cluster_quota"), out_bytes, err));
-    return read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user, out_bytes, err);
+    return read_quota(db, PH_STMT_SCRIPT_JAMES_QUOTA_GET, catalog->user.text, out_bytes, err);
 }
 
 /* ---- Writing: a script is written before it is activated, and removed afterwards ---- */
@@ -168,21 +171,22 @@ static int quota(struct ph_script_catalog *catalog, uint64_t *out_bytes, struct 
 static void add_space(struct ph_script_catalog *catalog, int64_t bytes)
 {
     if (bytes != 0 && ph_db_has_james_tables(catalog->mailboxes->db, PH_JAMES_SIEVE_QUOTA_3_8)) {
-        ph_plan_add(&catalog->plan, PH_STAGE_END, PH_STMT_SCRIPT_JAMES_SPACE_ADD, ph_text(catalog->user),
+        ph_plan_add(&catalog->plan, PH_STAGE_END, PH_STMT_SCRIPT_JAMES_SPACE_ADD, ph_text(catalog->user.text),
                     ph_i64(bytes));
     }
     if (bytes != 0 && ph_db_has_james_tables(catalog->mailboxes->db, PH_JAMES_USAGE_3_9)) {
-        ph_plan_add(&catalog->plan, PH_STAGE_END, PH_STMT_SCRIPT_JAMES_3_9_SPACE_ADD, ph_text(catalog->user),
-                    ph_i64(bytes));
+        ph_plan_add(&catalog->plan, PH_STAGE_END, PH_STMT_SCRIPT_JAMES_3_9_SPACE_ADD,
+                    ph_text(catalog->user.text), ph_i64(bytes));
     }
 }
 
 static void put(struct ph_script_catalog *catalog, const struct ph_script_info *script,
-                struct ph_bytes content, uint64_t old_bytes)
+                struct ph_script_text text, uint64_t old_bytes)
 {
+    const struct ph_bytes content = text.content;
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&script->id, id);
-    ph_plan_add(&catalog->plan, PH_STAGE_CONTENT, PH_STMT_SCRIPT_JAMES_PUT, ph_text(catalog->user),
+    ph_plan_add(&catalog->plan, PH_STAGE_CONTENT, PH_STMT_SCRIPT_JAMES_PUT, ph_text(catalog->user.text),
                 ph_text(script->name), ph_text(content.len > 0 ? content : PH_BYTES("")),
                 ph_bool(script->is_active), ph_i64((int64_t)content.len));
     ph_record_put(&catalog->plan, PH_RECORD_SCRIPT_IDS, catalog->user, script->name, ph_bytes_str(id));
@@ -191,8 +195,8 @@ static void put(struct ph_script_catalog *catalog, const struct ph_script_info *
 
 static void remove_script(struct ph_script_catalog *catalog, const struct ph_script_info *script)
 {
-    ph_plan_add(&catalog->plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SCRIPT_JAMES_DELETE, ph_text(catalog->user),
-                ph_text(script->name));
+    ph_plan_add(&catalog->plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SCRIPT_JAMES_DELETE,
+                ph_text(catalog->user.text), ph_text(script->name));
     ph_record_remove(&catalog->plan, PH_RECORD_SCRIPT_IDS, catalog->user, script->name);
     add_space(catalog, -(int64_t)script->size_bytes);
 }
@@ -201,7 +205,7 @@ static void activate(struct ph_script_catalog *catalog, const struct ph_script_i
                      const struct ph_script_info *script)
 {
     struct ph_plan *plan = &catalog->plan;
-    const struct ph_value user = ph_text(catalog->user);
+    const struct ph_value user = ph_text(catalog->user.text);
     if (old != NULL && old != script) {
         ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_SCRIPT_JAMES_MARK, user, ph_text(old->name),
                     ph_bool(false));
@@ -224,7 +228,7 @@ static void remove_all(struct ph_script_catalog *catalog)
     }
     activate(catalog, NULL, NULL);
     ph_plan_add(&catalog->plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SCRIPT_JAMES_DELETE_ALL,
-                ph_text(catalog->user));
+                ph_text(catalog->user.text));
     ph_records_remove(&catalog->plan, PH_RECORD_SCRIPT_IDS, catalog->user);
     add_space(catalog, -bytes);
 }

@@ -24,7 +24,7 @@ static int sort_upload(const struct ph_message *message, void *ctx)
     return PH_OK;
 }
 
-int ph_uploads_expire(struct ph_mailboxes *mailboxes, struct ph_bytes user, int64_t before_ms,
+int ph_uploads_expire(struct ph_mailboxes *mailboxes, struct ph_id user, int64_t before_ms,
                       struct ph_uploads *totals, struct ph_error *err)
 {
     static const struct ph_access server = {.is_administrator = true};

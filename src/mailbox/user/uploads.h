@@ -14,7 +14,7 @@ struct ph_uploads {
 };
 
 /* Removes what USER uploaded before BEFORE_MS, and adds to *TOTALS. */
-int ph_uploads_expire(struct ph_mailboxes *mailboxes, struct ph_bytes user, int64_t before_ms,
+int ph_uploads_expire(struct ph_mailboxes *mailboxes, struct ph_id user, int64_t before_ms,
                       struct ph_uploads *totals, struct ph_error *err) PH_MUST_USE;
 
 #endif

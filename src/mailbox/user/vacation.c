@@ -20,7 +20,6 @@
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/james_vacation.h"
-#include "mailbox/user/move-private.h"
 
 enum { AWAY_MAX = 1000000 };
 /* James's table is scanned again after this long, or after so many times the duration of the last scan. */
@@ -28,7 +27,7 @@ enum { JAMES_LOOK_SECONDS = 5, JAMES_LOOK_FACTOR = 100 };
 static const int64_t DAY_MS = INT64_C(24) * 3600 * 1000;
 
 struct away {
-    struct ph_bytes user;
+    struct ph_id user;
     int64_t from_ms;
     int64_t to_ms;
 };
@@ -105,7 +104,7 @@ static int take_entry(const struct ph_record_entry *entry, void *ctx)
     return 0;
 }
 
-int ph_vacation_read_records(struct ph_db *db, struct ph_bytes user, struct ph_arena *arena,
+int ph_vacation_read_records(struct ph_db *db, struct ph_id user, struct ph_arena *arena,
                              struct ph_vacation *out_vacation, struct ph_error *err)
 {
     struct reading reading = {arena, out_vacation};
@@ -113,7 +112,7 @@ int ph_vacation_read_records(struct ph_db *db, struct ph_bytes user, struct ph_a
     return ph_records_list(db, PH_RECORD_VACATION, user, PH_BYTES("/"), take_entry, &reading, err);
 }
 
-static int read_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
+static int read_settings(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_arena *arena,
                          struct ph_vacation *out_vacation, struct ph_error *err)
 {
     int64_t written_us;
@@ -122,7 +121,7 @@ static int read_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, s
                : ph_vacation_read_records(mailboxes->db, user, arena, out_vacation, err);
 }
 
-int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_arena *arena, struct ph_vacation *out_vacation, struct ph_error *err)
 {
     *out_vacation = (struct ph_vacation){0};
@@ -130,7 +129,7 @@ int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     return result == PH_OK ? read_settings(mailboxes, user, arena, out_vacation, err) : result;
 }
 
-static void put(struct ph_plan *plan, struct ph_bytes user, const char *key, struct ph_bytes value,
+static void put(struct ph_plan *plan, struct ph_id user, const char *key, struct ph_bytes value,
                 bool is_there)
 {
     if (is_there) {
@@ -140,24 +139,24 @@ static void put(struct ph_plan *plan, struct ph_bytes user, const char *key, str
     }
 }
 
-static void put_ms(struct ph_plan *plan, struct ph_bytes user, const char *key, int64_t ms)
+static void put_ms(struct ph_plan *plan, struct ph_id user, const char *key, int64_t ms)
 {
     put(plan, user, key, ph_bytes_str(ph_arena_printf(plan->arena, "%lld", (long long)ms)), ms != 0);
 }
 
-static struct ph_bytes key_of_user(struct ph_bytes user, struct ph_arena *arena)
+static struct ph_bytes key_of_reader(struct ph_bytes reader, struct ph_arena *arena)
 {
-    return ph_bytes_str(ph_arena_printf(arena, "/%.*s", (int)user.len, (const char *)user.ptr));
+    return ph_bytes_str(ph_arena_printf(arena, "/%.*s", (int)reader.len, (const char *)reader.ptr));
 }
 
-static void add_to_list(struct ph_bytes user, const struct ph_vacation *vacation, struct ph_plan *plan)
+static void add_to_list(struct ph_id user, const struct ph_vacation *vacation, struct ph_plan *plan)
 {
     const char *period =
         ph_arena_printf(plan->arena, "%lld %lld", (long long)vacation->from_ms, (long long)vacation->to_ms);
-    ph_record_put(plan, PH_RECORD_VACATION_INDEX, user, user, ph_bytes_str(period));
+    ph_record_put(plan, PH_RECORD_VACATION_INDEX, user, user.text, ph_bytes_str(period));
 }
 
-static int remove_from_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+static int remove_from_list(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                             struct ph_error *err)
 {
     const int result = ph_record_unlist(mailboxes->db, plan, PH_RECORD_VACATION_INDEX, user, err);
@@ -172,8 +171,8 @@ static void forget_list(struct ph_vacations *vacations)
     pthread_mutex_unlock(&vacations->lock);
 }
 
-static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_bytes user,
-                        const struct ph_vacation *vacation, struct ph_error *err)
+static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_vacation *vacation,
+                        struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -183,14 +182,14 @@ static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_bytes user,
     ph_james_vacation_clear_replies(&plan, user);
     ph_records_remove(&plan, PH_RECORD_VACATION_REPLIES, user);
     ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
-                             user);
+                             user.text);
     const int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
     return result;
 }
 
-int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     const struct ph_vacation *vacation, struct ph_error *err)
 {
     int result = ph_rights_check_owner(access, user, err);
@@ -234,14 +233,14 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
         result = remove_from_list(mailboxes, user, &plan, err);
     }
     ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
-                             user);
+                             user.text);
     result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
     ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
     return result;
 }
 
-int ph_vacation_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_vacation_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                             struct ph_error *err)
 {
     if (uses_james(mailboxes)) {
@@ -255,7 +254,7 @@ int ph_vacation_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user
 
 /* ---- Who is away ---- */
 
-static void add_away(struct ph_bytes user, const struct ph_vacation *vacation, void *ctx)
+static void add_away(struct ph_id user, const struct ph_vacation *vacation, void *ctx)
 {
     struct ph_vacations *vacations = ctx;
     if (vacations->count == AWAY_MAX) {
@@ -266,7 +265,7 @@ static void add_away(struct ph_bytes user, const struct ph_vacation *vacation, v
         vacations->list = ph_realloc(vacations->list, vacations->capacity * sizeof *vacations->list);
     }
     vacations->list[vacations->count++] =
-        (struct away){ph_arena_bytes(&vacations->arena, user), vacation->from_ms, vacation->to_ms};
+        (struct away){ph_id_copy(&vacations->arena, user), vacation->from_ms, vacation->to_ms};
 }
 
 static int take_away(const struct ph_record_entry *entry, void *ctx)
@@ -274,13 +273,13 @@ static int take_away(const struct ph_record_entry *entry, void *ctx)
     size_t blank = ph_bytes_find(entry->value, ' ');
     const struct ph_vacation vacation = {.from_ms = take_ms(ph_bytes_first(entry->value, blank)),
                                          .to_ms = take_ms(ph_bytes_from(entry->value, blank + 1))};
-    add_away(entry->key, &vacation, ctx);
+    add_away(ph_id_stored(entry->key), &vacation, ctx);
     return 0;
 }
 
 static int compare(const void *a, const void *b)
 {
-    return ph_bytes_compare(((const struct away *)a)->user, ((const struct away *)b)->user);
+    return ph_bytes_compare(((const struct away *)a)->user.text, ((const struct away *)b)->user.text);
 }
 
 /* Nobody waits meanwhile. What cannot be read stays as it was known. */
@@ -293,8 +292,8 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
     ph_arena_init(&fresh.arena, 0);
     const int result = uses_james(mailboxes)
                            ? ph_james_vacation_list(mailboxes->db, add_away, &fresh, &ignored)
-                           : ph_records_list(mailboxes->db, PH_RECORD_VACATION_INDEX, PH_BYTES(""),
-                                             PH_BYTES(""), take_away, &fresh, &ignored);
+                           : ph_records_list(mailboxes->db, PH_RECORD_VACATION_INDEX, PH_NO_ID, PH_BYTES(""),
+                                             take_away, &fresh, &ignored);
     if (result == PH_OK && fresh.count > 0) {
         qsort(fresh.list, fresh.count, sizeof *fresh.list, compare);
     }
@@ -343,7 +342,7 @@ bool ph_vacation_is_active(const struct ph_mailboxes *mailboxes, const struct ph
     return vacation->is_enabled && is_within(vacation->from_ms, vacation->to_ms, now_ms);
 }
 
-bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_id user)
 {
     struct ph_vacations *vacations = mailboxes->vacations;
     const struct away wanted = {.user = user};
@@ -371,21 +370,21 @@ bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
 
 /* ---- Who was answered ---- */
 
-static int is_due_by_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
+static int is_due_by_annotations(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes reader,
                                  bool *out_is_due, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_bytes last;
     int64_t now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000);
     ph_arena_init(&arena, 0);
-    int result = ph_record_get(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, key_of_user(reader, &arena),
+    int result = ph_record_get(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, key_of_reader(reader, &arena),
                                &arena, &last, err);
     *out_is_due = result == PH_OK && !ph_is_recent(take_ms(last), now_ms, PH_VACATION_ANSWER_DAYS * DAY_MS);
     ph_arena_fini(&arena);
     return result;
 }
 
-static int is_due_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
+static int is_due_by_settings(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes reader,
                               struct ph_bytes address, bool *out_is_due, struct ph_error *err)
 {
     if (!uses_james(mailboxes)) {
@@ -400,7 +399,7 @@ static int is_due_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes us
     return result;
 }
 
-static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
+static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes reader,
                             struct ph_bytes address, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -408,7 +407,7 @@ static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const struct ph_record_entry entry = {
-        key_of_user(reader, &arena),
+        key_of_reader(reader, &arena),
         ph_bytes_str(
             ph_arena_printf(&arena, "%llu", (unsigned long long)(ph_real_us(mailboxes->clock) / 1000)))};
     if (uses_james(mailboxes)) {
@@ -476,33 +475,7 @@ int ph_vacation_note(struct ph_mailboxes *mailboxes, const struct ph_vacation_re
     return result;
 }
 
-/* ---- Renaming a user ---- */
-
 void ph_vacation_forget_cached(struct ph_mailboxes *mailboxes)
 {
     forget_list(mailboxes->vacations);
-}
-
-int ph_vacation_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                          struct ph_error *err)
-{
-    struct ph_arena arena;
-    struct ph_plan plan;
-    struct ph_vacation vacation = {0};
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    int result = ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_VACATION, from, to, err);
-    result = result == PH_OK
-                 ? ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_VACATION_REPLIES, from, to, err)
-                 : result;
-    result = result == PH_OK ? read_settings(mailboxes, to, &arena, &vacation, err) : result;
-    if (result == PH_OK && vacation.is_enabled) {
-        add_to_list(to, &vacation, &plan);
-    }
-    result = result == PH_OK ? remove_from_list(mailboxes, from, &plan, err) : result;
-    if (result == PH_OK && plan.count > 0) {
-        result = ph_db_apply(mailboxes->db, &plan, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
 }

@@ -29,23 +29,23 @@ struct ph_vacation {
 };
 
 /* In ARENA. PH_EDENIED. */
-int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_arena *arena, struct ph_vacation *out_vacation,
                     struct ph_error *err) PH_MUST_USE;
 /* In the place of what was said before; whoever had an answer gets another. PH_EDENIED, PH_EINVALID for what is too long, and for a subject of
  * several lines. */
-int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     const struct ph_vacation *vacation, struct ph_error *err) PH_MUST_USE;
 
 /* ---- For deliveries ---- */
 
 /* Whether USER is away now. */
-bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user);
+bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_id user);
 
 /* A reply by the user's vacation settings, or by a Sieve vacation action. */
 struct ph_vacation_reply {
-    struct ph_bytes user;
-    struct ph_bytes reader;  /* the canonical name of the user or outside address that gets it */
+    struct ph_id user;
+    struct ph_bytes reader;  /* the text of the id of the user who gets it, or an outside address */
     struct ph_bytes address; /* the reader's envelope sender, by which James records its replies */
     struct ph_bytes handle;  /* of the Sieve action; empty for the settings */
     uint64_t seconds;        /* of the Sieve action; the settings reply every PH_VACATION_ANSWER_DAYS */
@@ -61,7 +61,7 @@ int ph_vacation_note(struct ph_mailboxes *mailboxes, const struct ph_vacation_re
 bool ph_vacation_is_active(const struct ph_mailboxes *mailboxes, const struct ph_vacation *vacation);
 
 /* Reads the settings in USER's records into ARENA, even where Apache James's tables apply instead. Checks no rights. */
-int ph_vacation_read_records(struct ph_db *db, struct ph_bytes user, struct ph_arena *arena,
+int ph_vacation_read_records(struct ph_db *db, struct ph_id user, struct ph_arena *arena,
                              struct ph_vacation *out_vacation, struct ph_error *err) PH_MUST_USE;
 
 /* ---- For the mailbox layer ---- */
@@ -69,7 +69,7 @@ int ph_vacation_read_records(struct ph_db *db, struct ph_bytes user, struct ph_a
 struct ph_vacations; /* who is away */
 struct ph_vacations *ph_vacations_new(void);
 void ph_vacations_free(struct ph_vacations **vacations);
-int ph_vacation_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+int ph_vacation_forget_user(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_plan *plan,
                             struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -96,7 +96,7 @@ static int prepare(struct ph_view_session *session, const struct ph_uid_range *u
         return fail_expunged(err);
     }
     result = check_arrived(session, picking, err);
-    const bool is_within = transfer->is_move && ph_bytes_eq(transfer->to->user, transfer->from->user);
+    const bool is_within = transfer->is_move && ph_id_eq(transfer->to->user, transfer->from->user);
     const bool is_one_plan = mailboxes->caps.has_transactions && picking->count <= PH_EXPUNGE_CHUNK;
     return result == PH_OK && !is_within && !is_one_plan ? look_for_room(session, picking, transfer->to, err)
                                                          : result;

@@ -50,11 +50,11 @@ static struct ph_view_session *session_new(struct ph_mailboxes *mailboxes, const
     session->mailbox = *mailbox;
     session->access = *access;
     session->is_examine = is_read_only;
-    session->memory = ph_alloc(mailbox->user.len + mailbox->name.len + access->user.len + 1);
+    session->memory = ph_alloc(mailbox->user.text.len + mailbox->name.len + access->user.text.len + 1);
     char *at = session->memory;
-    copy_text(&at, &session->mailbox.user);
+    copy_text(&at, &session->mailbox.user.text);
     copy_text(&at, &session->mailbox.name);
-    copy_text(&at, &session->access.user);
+    copy_text(&at, &session->access.user.text);
     /* The caller may have found MAILBOX before the last change. */
     const unsigned changes = ph_uid_validity_changes(mailboxes, mailbox->user);
     session->uid_validity_changes =
@@ -132,16 +132,17 @@ static void report_size(const struct ph_mailboxes *mailboxes, const struct ph_ma
         ph_problem_clear(mailboxes->log, PH_PROBLEM_MAILBOX_LARGE, id);
         return;
     }
+    const struct ph_bytes address = ph_owner_address(mailboxes, mailbox->user);
     (void)snprintf(text, sizeof text,
-                   "%.*s has a mailbox with %u messages, 80%% or more of the tested number",
-                   (int)mailbox->user.len, (const char *)mailbox->user.ptr, count);
+                   "%.*s has a mailbox with %u messages, 80%% or more of the tested number", (int)address.len,
+                   (const char *)address.ptr, count);
     ph_problem_raise(mailboxes->log, &(struct ph_problem){PH_PROBLEM_MAILBOX_LARGE, text, id});
     if (!warns) {
         return;
     }
     struct ph_log_line line;
     ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "mailbox-large");
-    ph_log_bytes(&line, "user", mailbox->user);
+    ph_log_bytes(&line, "user", address);
     ph_log_bytes(&line, "mailbox", mailbox->name);
     ph_log_u64(&line, "messages", count);
     ph_log_u64(&line, "tested_limit", mailboxes->caps.tested_messages_max);
@@ -198,7 +199,7 @@ int ph_view_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     return open_view(mailboxes, access, mailbox, NULL, is_read_only, out_session, err);
 }
 
-int ph_view_open_again(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_view_open_again(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                        struct ph_bytes name, bool is_read_only, struct ph_view_session **out_session,
                        struct ph_error *err)
 {

@@ -40,7 +40,7 @@ int ph_view_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                  struct ph_error *err) PH_MUST_USE;
 /* The same by its name, where that saves the round in which a mailbox is found: of one's own that this process has a view of, in profile
  * `deferred`. PH_ENOTFOUND says only that it is to be found and opened as any other. */
-int ph_view_open_again(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+int ph_view_open_again(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                        struct ph_bytes name, bool is_read_only, struct ph_view_session **out_session,
                        struct ph_error *err) PH_MUST_USE;
 /* NULL inside is allowed. No write of the session may be under way. Never blocks. */

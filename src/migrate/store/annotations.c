@@ -48,11 +48,11 @@ static struct ph_bytes text_of_time(int64_t ms, struct ph_arena *arena)
 }
 
 /* The layout is that of mailbox/user/vacation.c. */
-static int convert_vacation(struct annotations *a, struct ph_bytes user, struct ph_arena *arena)
+static int convert_vacation(struct annotations *a, struct ph_id user, struct ph_arena *arena)
 {
     const struct ph_access access = {.user = user, .is_administrator = true};
     const struct ph_uuid own = ph_record_rows_id(PH_RECORD_VACATION, user);
-    const struct ph_uuid all = ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_BYTES(""));
+    const struct ph_uuid all = ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_NO_ID);
     struct ph_buf *out = a->reading->out;
     struct ph_vacation vacation = {0};
     const int result =
@@ -65,14 +65,14 @@ static int convert_vacation(struct annotations *a, struct ph_bytes user, struct 
     put_text(out, &own, "/html", vacation.html);
     if (vacation.is_enabled) {
         put_text(out, &own, "/enabled", PH_BYTES("1"));
-        put_text(out, &all, ph_arena_printf(arena, "/%.*s", (int)user.len, (const char *)user.ptr),
+        put_text(out, &all, ph_arena_printf(arena, "/%.*s", (int)user.text.len, (const char *)user.text.ptr),
                  ph_bytes_str(ph_arena_printf(arena, "%lld %lld", (long long)vacation.from_ms,
                                               (long long)vacation.to_ms)));
     }
     return result;
 }
 
-static int convert_scripts(struct annotations *a, struct ph_bytes user, struct ph_arena *arena)
+static int convert_scripts(struct annotations *a, struct ph_id user, struct ph_arena *arena)
 {
     struct ph_plan plan;
     ph_plan_init(&plan, arena);
@@ -85,7 +85,7 @@ static int convert_scripts(struct annotations *a, struct ph_bytes user, struct p
     return result;
 }
 
-static int convert_user(struct annotations *a, struct ph_bytes user)
+static int convert_user(struct annotations *a, struct ph_id user)
 {
     const struct ph_db *db = a->reading->store->db;
     PH_LOCAL_ARENA(arena);
@@ -98,11 +98,11 @@ static int convert_owner(const struct ph_mailbox_row *row, int64_t token, void *
 {
     struct annotations *a = ctx;
     (void)token;
-    if (row->user.len == 0 || ph_bytes_eq(row->user, ph_buf_view(&a->last_owner))) {
+    if (!ph_id_is_set(row->user) || ph_bytes_eq(row->user.text, ph_buf_view(&a->last_owner))) {
         return PH_OK;
     }
     ph_buf_clear(&a->last_owner);
-    ph_buf_bytes(&a->last_owner, row->user);
+    ph_buf_bytes(&a->last_owner, row->user.text);
     const int result = ph_store_user_check(a->reading->store->db, row->user, err);
     return result == PH_ENOTFOUND ? convert_user(a, row->user) : result;
 }
@@ -117,14 +117,14 @@ static int convert_users(struct annotations *a)
         return PH_OK;
     }
     if (ph_db_has_james_tables(db, PH_JAMES_VACATION)) {
-        ph_array_push(&a->ignored, ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_BYTES("")));
+        ph_array_push(&a->ignored, ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_NO_ID));
     }
     while (page.count == PH_STORE_PAGE_ROWS) {
         ph_arena_reset(&arena);
         PH_TRY(ph_store_user_page(db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena, &page,
                                   a->reading->err));
         for (size_t i = 0; i < page.count; i++) {
-            PH_TRY(convert_user(a, page.list[i]));
+            PH_TRY(convert_user(a, ph_id_stored(page.list[i])));
             ph_buf_clear(&after);
             ph_buf_bytes(&after, page.list[i]);
         }
@@ -150,7 +150,7 @@ int ph_annotations_read(const struct ph_table *table, const struct ph_table_read
 {
     struct annotations a = {.reading = reading, .last_owner = PH_BUF(SIZE_MAX)};
     /* The feed through which the nodes of one keyspace learn of changed account states. */
-    ph_array_push(&a.ignored, ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES("")));
+    ph_array_push(&a.ignored, ph_record_rows_id(PH_RECORD_CHANGES, PH_NO_ID));
     for (unsigned shard = 0; shard < ph_record_kind(PH_RECORD_FEED)->partition.shards; shard++) {
         ph_array_push(&a.ignored, ph_record_shard_id(PH_RECORD_FEED, shard));
     }
@@ -177,4 +177,15 @@ int ph_annotations_put(struct ph_migration *m, const struct ph_uuid *mailbox, co
     ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_ANNOTATION_PUT_EXPIRING, row[0], row[1], row[2],
                 ph_i64(ttl_s + MARK_MARGIN_SECONDS));
     return PH_OK;
+}
+
+void ph_annotations_add_states(const struct ph_flat_rows *rows, struct ph_account_states *states)
+{
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
+    for (size_t i = 0; i < rows->list.count; i++) {
+        const struct ph_flat_row row = ph_flat_rows_at(rows, i);
+        if (ph_uuid_eq(&row.at[0].uuid, &id)) {
+            ph_account_states_add_row(states, row.at[1].bytes, row.at[2].bytes);
+        }
+    }
 }

@@ -91,7 +91,7 @@ static int read_rows(const struct ph_table *table, const struct ph_table_reading
         return ph_table_read(table, r);
     }
     if (r->key != NULL) {
-        return ph_mailboxes_read_of(r->store, r->key->at[0].bytes, r->out, r->err);
+        return ph_mailboxes_read_of(r->store, ph_id_stored(r->key->at[0].bytes), r->out, r->err);
     }
     size_t recovered;
     PH_TRY(ph_catalog_recover_all(r->store->mailboxes, &recovered,
@@ -104,16 +104,16 @@ struct member_reading {
     struct ph_table_reading reading;
 };
 
-static int read_member(struct ph_bytes user, void *ctx)
+static int read_member(struct ph_id user, void *ctx)
 {
     const struct member_reading *member = ctx;
-    const struct ph_flat_row key = {.at = {ph_text(user)}, .count = 1};
+    const struct ph_flat_row key = {.at = {ph_text(user.text)}, .count = 1};
     struct ph_table_reading reading = member->reading;
     reading.key = &key;
     return read_rows(member->table, &reading);
 }
 
-/* In place of a user, "@domain" stands for the rows of the domain itself and of all its users. */
+/* In place of a user, "@domain" stands for the rows of the domain itself and of the users whose first address is in it. */
 static int read_key(const struct ph_table *table, enum ph_table_key kind, const struct ph_table_reading *r)
 {
     if (kind != PH_KEY_USER || !ph_bytes_starts(r->key->at[0].bytes, PH_BYTES("@"))) {
@@ -160,7 +160,7 @@ static int read_table(struct ph_bytes name, struct ph_bytes keys, struct ph_tabl
                          : ph_fail(reading.err, PH_EINVALID, "the requested table does not exist");
 }
 
-/* On SQLite, the next user of a name derives the same mailbox ids. Only the UIDVALIDITY differs. */
+/* On SQLite, a restored account derives the same mailbox ids again. Only the UIDVALIDITY differs. */
 static bool was_replaced(struct ph_db *db, const struct ph_mailbox_row *asked)
 {
     struct ph_mailbox_row by_name = *asked;
@@ -181,7 +181,7 @@ static int read_snapshot(const struct ph_migration_store *store, struct ph_bytes
     const struct ph_mailbox_row mailbox = ph_mailbox_of_record(&record);
     PH_TRY(
         ph_snapshot_read(store, &mailbox, is_final ? PH_SNAPSHOT_FINAL : PH_SNAPSHOT_LIVE, bytes, out, err));
-    /* The target must not put another person's mail into it. It skips a snapshot without lists, and the journal has the change. */
+    /* The target must not mix the UIDs of the two. It skips a snapshot without lists, and the journal has the change. */
     if (was_replaced(store->db, &mailbox)) {
         ph_buf_clear(out);
         ph_flat_row_put(out, ph_blob(ph_bytes_of((uint8_t[PH_DIGEST_BYTES]){0}, PH_DIGEST_BYTES)));
@@ -258,7 +258,7 @@ static int read_holders(const struct ph_migration_store *store, struct ph_bytes 
             struct ph_mailbox_row row = {.id = place->mailbox};
             struct ph_error cause = {0};
             const int found = ph_store_mailbox_get_by_id(store->db, &arena, &row, &cause);
-            owner = found == PH_OK ? ph_text(row.user) : ph_null();
+            owner = found == PH_OK ? ph_text(row.user.text) : ph_null();
             result = found == PH_OK || found == PH_ENOTFOUND ? PH_OK : ph_fail(err, found, "%s", cause.text);
         }
         ph_flat_row_put(out, ph_uuid_value(&place->message), ph_uuid_value(&place->mailbox), owner);

@@ -17,7 +17,7 @@ enum ph_baseline_kind {
     PH_BASELINE_QUEUED, /* moved or recovered */
     PH_BASELINE_QUEUED_COPY,
     PH_BASELINE_ROW,
-    PH_BASELINE_ACCOUNT, /* by its key. The empty key says that the baseline lists accounts. */
+    PH_BASELINE_ACCOUNT, /* by its id */
 };
 
 /* Keys are kept in a struct ph_buf, in their stored form. */

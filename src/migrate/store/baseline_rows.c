@@ -2,11 +2,12 @@
 /* The accounts and settings in a baseline. A row of the source that the baseline lacks was written after the last pass. */
 #include <stdlib.h>
 
-#include "account/identity.h"
 #include "account/record_rows.h"
+#include "auth/credential/tokens.h"
 #include "base/local.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
+#include "store/account/quota_limit.h"
 
 struct subject {
     const char *table;
@@ -64,24 +65,6 @@ static struct ph_bytes name_of(const struct subject *subject, const struct ph_fl
     return ph_buf_view(scratch);
 }
 
-static int put_accounts(const struct ph_migration_store *store, const struct ph_flat_rows *users,
-                        struct ph_buf *keys, struct ph_error *err)
-{
-    struct ph_account_states *states = ph_account_states_new(store->db, store->clock);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    const int result = ph_account_states_load(states, err);
-    ph_baseline_put(keys, PH_BASELINE_ACCOUNT, PH_BYTES(""));
-    for (size_t i = 0; result == PH_OK && i < users->list.count; i++) {
-        ph_baseline_put(keys, PH_BASELINE_ACCOUNT,
-                        ph_identity_key(states, ph_flat_rows_at(users, i).at[0].bytes, &arena));
-        ph_arena_reset(&arena);
-    }
-    ph_arena_fini(&arena);
-    ph_account_states_free(&states);
-    return result;
-}
-
 int ph_baseline_put_rows(const struct ph_migration_store *store, struct ph_buf *keys, struct ph_error *err)
 {
     PH_LOCAL(ph_buf_wipe) struct ph_buf scratch = PH_BUF(SIZE_MAX);
@@ -93,9 +76,9 @@ int ph_baseline_put_rows(const struct ph_migration_store *store, struct ph_buf *
         for (size_t k = 0; k < rows.list.count; k++) {
             const struct ph_flat_row row = ph_flat_rows_at(&rows, k);
             ph_baseline_put(keys, PH_BASELINE_ROW, name_of(&subjects[i], &row, &scratch));
-        }
-        if (strcmp(subjects[i].table, "user") == 0) {
-            PH_TRY(put_accounts(store, &rows, keys, err));
+            if (strcmp(subjects[i].table, "user") == 0) {
+                ph_baseline_put(keys, PH_BASELINE_ACCOUNT, row.at[0].bytes);
+            }
         }
     }
     return PH_OK;
@@ -129,6 +112,11 @@ struct comparing {
     struct ph_arena arena;
 };
 
+static struct ph_bytes address_of(const struct comparing *c, struct ph_id user)
+{
+    return ph_id_address(ph_mailboxes_account_states(c->comparison->source->mailboxes), user);
+}
+
 static void note_index(struct ph_uuid id, void *ctx)
 {
     struct comparing *c = ctx;
@@ -145,11 +133,11 @@ static void note_owners(struct comparing *c, const struct ph_flat_rows *users)
         if (kind->owner == PH_OWNER_SITE || kind->owner == PH_OWNER_INDEX) {
             ph_record_each_site_id(kind, note_index, c);
         }
-        for (size_t i = 0; kind->owner == PH_OWNER_NAME && kind->label != NULL && i < users->list.count;
-             i++) {
-            const struct ph_bytes name = ph_flat_rows_at(users, i).at[0].bytes;
-            ph_array_push(&c->owners, (struct owner){ph_record_rows_id((enum ph_record_id)kind->id, name),
-                                                     kind->label, ph_arena_strdup(&c->arena, name)});
+        for (size_t i = 0; kind->owner == PH_OWNER_ID && kind->label != NULL && i < users->list.count; i++) {
+            const struct ph_id user = ph_id_stored(ph_flat_rows_at(users, i).at[0].bytes);
+            ph_array_push(&c->owners,
+                          (struct owner){ph_record_rows_id((enum ph_record_id)kind->id, user), kind->label,
+                                         ph_arena_strdup(&c->arena, address_of(c, user))});
         }
     }
     qsort(c->owners.items, c->owners.count, sizeof c->owners.items[0], ph_compare_ids);
@@ -167,6 +155,23 @@ static void report_annotation(struct comparing *c, const struct ph_flat_row *row
                           owner == NULL ? "" : owner->user, "changed");
 }
 
+/* Appends the text in FIELD of ROW to the scratch buffer, with an address in the place of an id. */
+static void put_field(struct comparing *c, const struct ph_flat_row *row, unsigned field)
+{
+    const char *table = c->subject->table;
+    const struct ph_bytes text = row->at[field].bytes;
+    const bool is_id =
+        strcmp(table, "quotaLimit") == 0
+            ? row->at[0].i64 == PH_QUOTA_USER
+            : field == 0 && table_of(c->subject)->key == PH_KEY_USER && strcmp(table, "admintoken") != 0;
+    if (strcmp(table, "admintoken") == 0 && field == 1 && ph_id_is_set(ph_token_user(text))) {
+        ph_buf_str(&c->scratch, PH_TOKEN_OF_USER);
+        ph_buf_bytes(&c->scratch, address_of(c, ph_token_user(text)));
+    } else {
+        ph_buf_bytes(&c->scratch, is_id ? address_of(c, ph_id_stored(text)) : text);
+    }
+}
+
 static int compare_row(void *ctx, const struct ph_flat_row *source, const struct ph_flat_row *released)
 {
     struct comparing *c = ctx;
@@ -176,7 +181,7 @@ static int compare_row(void *ctx, const struct ph_flat_row *source, const struct
     if (is_known == (source != NULL)) {
         return PH_OK; /* the released store made the change */
     }
-    const struct ph_uuid states = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
+    const struct ph_uuid states = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
     if (strcmp(c->subject->table, "annotation") == 0 && !ph_uuid_eq(&row->at[0].uuid, &states)) {
         report_annotation(c, row);
         return PH_OK;
@@ -188,7 +193,7 @@ static int compare_row(void *ctx, const struct ph_flat_row *source, const struct
     for (unsigned i = 0; i < table_of(c->subject)->key_count; i++) {
         if (row->at[i].type == PH_VALUE_TEXT) {
             ph_buf_str(&c->scratch, c->scratch.len > 0 ? " " : "");
-            ph_buf_bytes(&c->scratch, row->at[i].bytes);
+            put_field(c, row, i);
         }
     }
     const char *text = released == NULL ? "added" : "changed";

@@ -46,17 +46,12 @@ static uint64_t take_digest(struct ph_buf *scratch)
     return number;
 }
 
-static struct ph_bytes account_of(struct ph_bytes owner)
+static size_t bucket_of(const struct marking *k, struct ph_id owner)
 {
-    return ph_bytes_first(owner, owner.len - (ph_hidden_is(owner) ? strlen(PH_HIDDEN_VAULT) : 0));
+    return ph_hash_bytes(ph_hidden_account(owner).text) % k->buckets.count;
 }
 
-static size_t bucket_of(const struct marking *k, struct ph_bytes owner)
-{
-    return ph_hash_bytes(account_of(owner)) % k->buckets.count;
-}
-
-static int read_log(struct marking *k, struct ph_bytes account, uint64_t *out_digest)
+static int read_log(struct marking *k, struct ph_id account, uint64_t *out_digest)
 {
     struct ph_change_position position = {0};
     const int result =
@@ -70,7 +65,7 @@ static int read_log(struct marking *k, struct ph_bytes account, uint64_t *out_di
 static int read_unlogged(struct marking *k, const struct ph_mailbox_row *row)
 {
     const struct ph_change_search *s = k->search;
-    const struct ph_bytes suffix = ph_bytes_from(row->user, account_of(row->user).len);
+    const struct ph_bytes suffix = ph_bytes_from(row->user.text, ph_hidden_account(row->user).text.len);
     if (ph_bytes_eq(suffix, PH_BYTES(PH_HIDDEN_UPLOADS))) {
         return ph_snapshot_read(s->store, row, PH_SNAPSHOT_LIVE, PH_BYTES(""), &k->scratch, s->err);
     }
@@ -82,16 +77,16 @@ static int read_unlogged(struct marking *k, const struct ph_mailbox_row *row)
 static int mark_mailboxes(struct marking *k)
 {
     struct ph_bytes rest = ph_buf_view(&k->list);
-    struct ph_bytes owner = {0};
+    struct ph_id owner = {0};
     uint64_t log = 0;
     int result = PH_OK;
     while (result == PH_OK && rest.len > 0) {
         struct ph_flat_row record;
         result = ph_flat_row_decode(ph_flat_row_take(&rest), PH_MAILBOX_TYPES, &record, k->search->err);
         const struct ph_mailbox_row row = ph_mailbox_of_record(&record);
-        if (result == PH_OK && !ph_bytes_eq(row.user, owner)) {
+        if (result == PH_OK && !ph_id_eq(row.user, owner)) {
             owner = row.user;
-            result = read_log(k, account_of(owner), &log);
+            result = read_log(k, ph_hidden_account(owner), &log);
         }
         result = result == PH_OK ? read_unlogged(k, &row) : result;
         ph_flat_row_put(&k->scratch, record.at[0], record.at[3], ph_i64((int64_t)log));
@@ -151,8 +146,8 @@ static void report(struct marking *k, const struct ph_value *since)
         const bool is_retry = s->places.list.count > 0 &&
                               bsearch(&record.at[0].uuid, s->places.list.items, s->places.list.count,
                                       sizeof(struct ph_place), ph_compare_ids) != NULL;
-        if (is_retry ||
-            differs(&since[POSITION_BUCKETS], k->buckets.items, bucket_of(k, record.at[1].bytes))) {
+        if (is_retry || differs(&since[POSITION_BUCKETS], k->buckets.items,
+                                bucket_of(k, ph_id_stored(record.at[1].bytes)))) {
             ph_flat_row_put(&s->mailboxes, record.at[0], ph_null(), ph_null(), ph_i64(1));
         }
     }

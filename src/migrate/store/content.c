@@ -151,7 +151,7 @@ int ph_content_read(const struct ph_migration_store *store, const struct ph_plac
                     enum ph_content_kind kind, ph_migration_write *write, void *ctx, struct ph_error *err)
 {
     struct reading r = {.store = store,
-                        .mailbox = {.user = PH_BYTES(""), .name = PH_BYTES("")},
+                        .mailbox = {.user = ph_id_stored(PH_BYTES("")), .name = PH_BYTES("")},
                         .kind = kind,
                         .piece = PH_BUF((size_t)4 * PIECE_BYTES)};
     struct ph_buf record = PH_BUF(SIZE_MAX);

@@ -3,6 +3,7 @@
 #ifndef PH_MIGRATE_STORE_MIGRATION_PRIVATE_H
 #define PH_MIGRATE_STORE_MIGRATION_PRIVATE_H
 
+#include "account/ids.h"
 #include "mailbox/replica.h"
 #include "migrate/message_sink.h"
 #include "migrate/store/migration.h"
@@ -79,13 +80,13 @@ enum {
 
 static inline struct ph_mailbox_row ph_mailbox_of_record(const struct ph_flat_row *record)
 {
-    return (struct ph_mailbox_row){record->at[0].uuid, record->at[1].bytes, record->at[2].bytes,
+    return (struct ph_mailbox_row){record->at[0].uuid, ph_id_stored(record->at[1].bytes), record->at[2].bytes,
                                    (uint32_t)record->at[3].i64};
 }
 
 static inline void ph_mailbox_to_record(const struct ph_mailbox_row *row, struct ph_buf *out)
 {
-    ph_flat_row_put(out, ph_uuid_value(&row->id), ph_text(row->user), ph_text(row->name),
+    ph_flat_row_put(out, ph_uuid_value(&row->id), ph_text(row->user.text), ph_text(row->name),
                     ph_i64(row->uid_validity));
 }
 
@@ -95,7 +96,8 @@ struct ph_migration {
     const struct ph_migration_options *options;
     const struct ph_migration_store *target;
     struct ph_replica *replica;
-    struct ph_selection *selection; /* of selection.h; NULL without one */
+    struct ph_account_states *states; /* the target's; may be NULL */
+    struct ph_selection *selection;   /* of selection.h; NULL without one */
     struct ph_migration_counts *counts;
     bool is_final;
     bool source_has_uids;
@@ -158,7 +160,7 @@ struct ph_table_reading {
 enum ph_table_key {
     PH_KEY_NONE,
     PH_KEY_DOMAIN,
-    PH_KEY_USER,
+    PH_KEY_USER,        /* the text of an id */
     PH_KEY_ANNOTATIONS, /* an id, and the first and the last key of its rows */
 };
 
@@ -217,6 +219,9 @@ int ph_annotations_read(const struct ph_table *table, const struct ph_table_read
 int ph_annotations_put(struct ph_migration *m, const struct ph_uuid *mailbox, const struct ph_value *row,
                        struct ph_plan *plan) PH_MUST_USE;
 
+/* Adds the account states among ROWS to STATES, in memory only. */
+void ph_annotations_add_states(const struct ph_flat_rows *rows, struct ph_account_states *states);
+
 /* ---- snapshot.c, content.c: they work on either store ---- */
 
 /* FINDS_UNNAMED: also list INBOXes that have mail but no path row. */
@@ -224,7 +229,7 @@ int ph_mailboxes_read(const struct ph_migration_store *store, bool finds_unnamed
                       struct ph_error *err) PH_MUST_USE;
 
 /* The same for one user, with the hidden mailboxes, on Cassandra. */
-int ph_mailboxes_read_of(const struct ph_migration_store *store, struct ph_bytes user, struct ph_buf *out,
+int ph_mailboxes_read_of(const struct ph_migration_store *store, struct ph_id user, struct ph_buf *out,
                          struct ph_error *err) PH_MUST_USE;
 
 enum ph_snapshot_kind {

@@ -122,8 +122,11 @@ void ph_migration_report(struct ph_migration *m, const struct ph_mailbox_row *ma
     PH_LOCAL_BUF(where, SIZE_MAX);
     char id[PH_UUID_TEXT_LEN + 1];
     if (mailbox != NULL) {
-        ph_buf_printf(&where, "%.*s %.*s%s", (int)mailbox->user.len, (const char *)mailbox->user.ptr,
-                      (int)mailbox->name.len, (const char *)mailbox->name.ptr, message != NULL ? " " : "");
+        const struct ph_id account = ph_hidden_account(mailbox->user);
+        ph_buf_bytes(&where, ph_id_address(m->states, account));
+        ph_buf_bytes(&where, ph_bytes_from(mailbox->user.text, account.text.len));
+        ph_buf_printf(&where, " %.*s%s", (int)mailbox->name.len, (const char *)mailbox->name.ptr,
+                      message != NULL ? " " : "");
     }
     if (message != NULL) {
         ph_uuid_format(message, id);
@@ -309,8 +312,11 @@ static int check_source_stopped(struct ph_migration *m)
 int ph_migration_run(const struct ph_migration_options *options, struct ph_migration_counts *out_counts,
                      struct ph_error *err)
 {
-    struct ph_migration m = {
-        .options = options, .target = &options->target, .counts = out_counts, .err = err};
+    struct ph_migration m = {.options = options,
+                             .target = &options->target,
+                             .states = ph_mailboxes_account_states(options->target.mailboxes),
+                             .counts = out_counts,
+                             .err = err};
     struct ph_checkpoint checkpoint = {PH_MIGRATION_NONE};
     *out_counts = (struct ph_migration_counts){0};
     int result = options->is_copy ? PH_OK : check_source_stopped(&m);

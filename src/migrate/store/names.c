@@ -1,22 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Makes the target's list of mailboxes follow the source's. A mailbox with another name or owner keeps its messages. One that the
- * source lacks stays until the end of the pass, with its account. It gets a temporary name if its own is needed, or its owner changes.
+ * source lacks stays until the end of the pass. It gets a temporary name if its own is needed.
  *
  * Nothing here reads what it has written, because a SQLite target commits all of it later (accounts.c).
  */
 #include <stdlib.h>
 
-#include "account/identity.h"
 #include "base/local.h"
 #include "mailbox/changes/log.h"
-#include "mailbox/hidden.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"
 
 struct naming {
     struct ph_migration *m;
-    const struct ph_succession *succession;
     struct ph_plan plan;
     struct ph_buf list;
     PH_ARRAY(struct ph_mailbox_row)
@@ -110,7 +107,7 @@ static int compare_paths(const void *one, const void *other)
 {
     const struct ph_mailbox_row *a = one;
     const struct ph_mailbox_row *b = other;
-    const int order = compare_texts(a->user, b->user);
+    const int order = compare_texts(a->user.text, b->user.text);
     return order != 0 ? order : compare_texts(a->name, b->name);
 }
 
@@ -166,20 +163,7 @@ static void find_needed_paths(struct naming *n)
     }
 }
 
-/* Returns the name that the account of OWNER has after this step. */
-static struct ph_bytes follow_owner(const struct naming *n, struct ph_bytes owner)
-{
-    struct ph_arena *arena = &n->m->pass->arena;
-    const struct ph_bytes account = ph_hidden_account(owner);
-    const struct ph_bytes key = ph_identity_latest(n->succession->before, account, arena);
-    struct ph_bytes name;
-    if (!ph_identity_find(n->succession->after, key, arena, &name)) {
-        return PH_BYTES(PH_NAMES_NO_OWNER);
-    }
-    return ph_hidden_user(name, ph_arena_strdup(arena, ph_bytes_from(owner, account.len)), arena);
-}
-
-/* Gives ROW a temporary name, if it is in the way or must leave its owner. The mailboxes that are added come last, so only a
+/* Gives ROW a temporary name, if it is in the way. The mailboxes that are added come last, so only a
  * surplus one is in their way. */
 static int set_aside(struct naming *n, struct ph_mailbox_row *row, bool is_surplus)
 {
@@ -190,12 +174,11 @@ static int set_aside(struct naming *n, struct ph_mailbox_row *row, bool is_surpl
     const bool is_in_the_way =
         next != NULL && (is_surplus || n->exists[find_wanted(pass, &next->id) - pass->names.items]);
     struct ph_mailbox_row moved = *row;
-    moved.user = is_surplus ? follow_owner(n, row->user) : row->user;
-    if (!is_in_the_way && ph_bytes_eq(moved.user, row->user)) {
+    if (!is_in_the_way) {
         return PH_OK;
     }
     if (!ph_names_is_temporary(row, &(struct ph_uuid){0})) {
-        moved.name = ph_names_temporary(&row->id, next != NULL ? &next->id : &row->id, &pass->arena);
+        moved.name = ph_names_temporary(&row->id, &next->id, &pass->arena);
     }
     ph_store_mailbox_add(&n->plan, &moved, 0);
     ph_store_mailbox_set_owner(&n->plan, &moved, false);
@@ -215,7 +198,7 @@ static int make_room(struct naming *n)
         result = set_aside(n, row, is_surplus);
         if (is_surplus) {
             ph_array_push(&pass->surplus, (struct ph_mailbox_row){
-                                              row->id, ph_arena_bytes(&pass->arena, row->user),
+                                              row->id, ph_id_copy(&pass->arena, row->user),
                                               ph_arena_bytes(&pass->arena, row->name), row->uid_validity});
         }
     }
@@ -232,7 +215,7 @@ static int move_path(struct naming *n, const struct ph_mailbox_row *old, const s
     ph_store_mailbox_remove_name(&n->plan, old);
     *has_path = true;
     PH_TRY(ph_migration_flush(m, &n->plan));
-    if (!ph_bytes_eq(old->user, wanted->user)) {
+    if (!ph_id_eq(old->user, wanted->user)) {
         ph_change_log_forget_owners(m->target->mailboxes);
         PH_TRY(ph_change_log_reset(m->target->mailboxes, wanted->user, m->err));
     }
@@ -256,9 +239,9 @@ static int sync_paths(struct naming *n)
     return PH_OK;
 }
 
-int ph_names_write(struct ph_migration *m, const struct ph_succession *succession)
+int ph_names_write(struct ph_migration *m)
 {
-    struct naming n = {.m = m, .succession = succession, .list = PH_BUF(SIZE_MAX)};
+    struct naming n = {.m = m, .list = PH_BUF(SIZE_MAX)};
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     ph_plan_init(&n.plan, &arena);

@@ -22,9 +22,8 @@ struct ph_position {
     uint64_t mailbox_count;
     int64_t serial; /* the highest PH_CHANGES_SERIAL that the source has sent */
     bool exists;
-    bool has_whole_accounts; /* all accounts were written by accounts.c, in one commit */
-    bool is_unfinished;      /* messages may be unverified, and mailboxes may await their removal */
-    struct ph_buf stored;    /* the row as the target has it, and has_whole_accounts */
+    bool is_unfinished;   /* messages may be unverified, and mailboxes may await their removal */
+    struct ph_buf stored; /* the row as the target has it */
 };
 
 struct ph_pass {
@@ -64,7 +63,6 @@ bool ph_pass_retry(struct ph_migration *m, const struct ph_place *place);
 struct ph_accounts_request {
     const struct ph_flat_rows *deltas; /* the mailboxes that have changed; NULL: compare everything */
     bool reads_names;                  /* the step also sets it */
-    bool has_new_holders; /* set by the step: a user was renamed, removed, or given a former name */
 };
 /* Copies the tables that ph_pass.tables names, except for the audit log, together with the mailboxes and ACLs that REQUEST names. */
 int ph_accounts_sync(struct ph_migration *m, struct ph_accounts_request *request) PH_MUST_USE;
@@ -87,19 +85,10 @@ int ph_share_lists_write(struct ph_migration *m, const struct ph_share_lists *li
 
 /* ---- names.c ---- */
 
-/* The owner of a removed account's mailboxes, until their removal is confirmed. No user can have this name. */
-#define PH_NAMES_NO_OWNER "#removed" PH_HIDDEN_VAULT
-
-/* Who holds which name in the target, before and after a step. */
-struct ph_succession {
-    struct ph_account_states *before;
-    struct ph_account_states *after;
-};
-
 /* These three give the target the source's mailboxes, with their owners and names. The second deletes those that were created again. */
 int ph_names_read(struct ph_migration *m) PH_MUST_USE;
 int ph_names_evict(struct ph_migration *m) PH_MUST_USE;
-int ph_names_write(struct ph_migration *m, const struct ph_succession *succession) PH_MUST_USE;
+int ph_names_write(struct ph_migration *m) PH_MUST_USE;
 /* Finds a mailbox that both stores have. Texts are the pass's. PH_ENOTFOUND sets no error. */
 int ph_names_find(struct ph_migration *m, const struct ph_uuid *id,
                   struct ph_mailbox_row *out_row) PH_MUST_USE;

@@ -16,7 +16,6 @@
 #include "mailbox/message/copy.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/manage.h"
-#include "mailbox/user/move.h"
 #include "migrate/store/migration-private.h"
 
 enum { USERS = 2, FOLDERS = 3, LETTERS_MAX = 24 };
@@ -54,7 +53,6 @@ struct pair {
     uint64_t random;
     char users[USERS][32];
     char folders[USERS][FOLDERS][16];
-    unsigned names_used;
     struct letter letters[LETTERS_MAX];
     size_t letter_count;
 };
@@ -282,7 +280,8 @@ static void move(struct pair *pair, struct letter *letter, unsigned user, unsign
 
 static void create_folder(struct pair *pair, unsigned user, unsigned folder)
 {
-    assert_int_equal(ph_mailbox_create(pair->source.mailboxes, administrator, ph_bytes_str(pair->users[user]),
+    assert_int_equal(ph_mailbox_create(pair->source.mailboxes, administrator,
+                                       ph_id_stored(ph_bytes_str(pair->users[user])),
                                        ph_bytes_str(pair->folders[user][folder]), &pair->err),
                      PH_OK);
 }
@@ -294,7 +293,8 @@ static void empty_and_recreate(struct pair *pair, unsigned user, unsigned folder
             move(pair, &pair->letters[i], user, 0);
         }
     }
-    assert_int_equal(ph_mailbox_delete(pair->source.mailboxes, administrator, ph_bytes_str(pair->users[user]),
+    assert_int_equal(ph_mailbox_delete(pair->source.mailboxes, administrator,
+                                       ph_id_stored(ph_bytes_str(pair->users[user])),
                                        ph_bytes_str(pair->folders[user][folder]), &pair->err),
                      PH_OK);
     create_folder(pair, user, folder);
@@ -302,9 +302,9 @@ static void empty_and_recreate(struct pair *pair, unsigned user, unsigned folder
 
 static void rename_folder(struct pair *pair, unsigned user, unsigned folder, const char *name)
 {
-    assert_int_equal(ph_mailbox_rename(pair->source.mailboxes, administrator, ph_bytes_str(pair->users[user]),
-                                       ph_bytes_str(pair->folders[user][folder]), ph_bytes_str(name),
-                                       &pair->err),
+    assert_int_equal(ph_mailbox_rename(
+                         pair->source.mailboxes, administrator, ph_id_stored(ph_bytes_str(pair->users[user])),
+                         ph_bytes_str(pair->folders[user][folder]), ph_bytes_str(name), &pair->err),
                      PH_OK);
     (void)snprintf(pair->folders[user][folder], sizeof pair->folders[user][folder], "%s", name);
 }
@@ -318,15 +318,6 @@ static void swap_folders(struct pair *pair, unsigned user)
     rename_folder(pair, user, 1, second);
 }
 
-static void rename_user(struct pair *pair, unsigned user)
-{
-    const char *name = ph_arena_printf(&pair->source.arena, "name%u@example.org", pair->names_used++);
-    assert_int_equal(ph_user_move_mailboxes(pair->source.mailboxes, ph_bytes_str(pair->users[user]),
-                                            ph_bytes_str(name), &pair->err),
-                     PH_OK);
-    (void)snprintf(pair->users[user], sizeof pair->users[user], "%s", name);
-}
-
 static void change_something(struct pair *pair)
 {
     const unsigned user = pick(pair, USERS);
@@ -335,9 +326,7 @@ static void change_something(struct pair *pair)
     struct letter *letter = &pair->letters[pick(pair, pair->letter_count)];
     const struct ph_mailbox place =
         open_folder(pair, pair->users[letter->user], pair->folders[letter->user][letter->folder]);
-    if (what == 0) {
-        rename_user(pair, user);
-    } else if (what == 1) {
+    if (what < 2) {
         swap_folders(pair, user);
     } else if (what == 2) {
         empty_and_recreate(pair, user, 1 + folder % (FOLDERS - 1));

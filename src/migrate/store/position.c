@@ -8,9 +8,6 @@
 #define ROW_NAME "migrate position"
 #define ROW_TYPES "bbbbiiii"
 enum { SOURCE, RESTORED, RETRIES, FINGERPRINT, COMPARED, MAILBOX_COUNT, IS_UNFINISHED, SERIAL };
-/* The state of the row: whether the accounts were written in one commit. */
-#define PLAIN_STATE "position"
-#define WHOLE_STATE "whole accounts"
 
 int ph_position_load(struct ph_migration *m)
 {
@@ -35,8 +32,6 @@ int ph_position_load(struct ph_migration *m)
         p->mailbox_count = (uint64_t)record.at[MAILBOX_COUNT].i64;
         p->is_unfinished = record.at[IS_UNFINISHED].i64 != 0;
         p->serial = record.at[SERIAL].i64;
-        p->has_whole_accounts = ph_bytes_eq(row.state, PH_BYTES(WHOLE_STATE));
-        ph_buf_byte(&p->stored, p->has_whole_accounts);
         p->exists = true;
     }
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(m->err, result, "%s", cause.text);
@@ -49,12 +44,8 @@ static void put(struct ph_position *p, const struct ph_clock *clock, struct ph_p
                     ph_blob(ph_buf_view(&p->retries)),
                     ph_blob(ph_bytes_of(p->fingerprint, sizeof p->fingerprint)), ph_i64(p->compared_ms),
                     ph_i64((int64_t)p->mailbox_count), ph_i64(p->is_unfinished), ph_i64(p->serial));
-    const size_t len = row.len;
-    ph_buf_byte(&row, p->has_whole_accounts);
     if (!ph_bytes_eq(ph_buf_view(&row), ph_buf_view(&p->stored))) {
-        const struct ph_task_progress progress = {
-            ph_bytes_first(ph_buf_view(&row), len),
-            ph_bytes_str(p->has_whole_accounts ? WHOLE_STATE : PLAIN_STATE)};
+        const struct ph_task_progress progress = {ph_buf_view(&row), PH_BYTES("position")};
         ph_store_task_progress_put(plan, PH_BYTES(ROW_NAME), &progress, (int64_t)(ph_real_us(clock) / 1000));
     }
     ph_buf_fini(&p->stored);
@@ -78,7 +69,7 @@ int ph_position_save(struct ph_migration *m)
 
 int ph_position_reset(struct ph_db *db, struct ph_bytes restored, struct ph_error *err)
 {
-    struct ph_position position = {.restored = PH_BUF(SIZE_MAX), .has_whole_accounts = true};
+    struct ph_position position = {.restored = PH_BUF(SIZE_MAX)};
     struct ph_arena arena;
     struct ph_plan plan;
     ph_arena_init(&arena, 0);

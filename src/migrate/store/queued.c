@@ -94,6 +94,14 @@ int ph_queued_read(struct ph_queue *queue, const struct ph_uuid *id, struct ph_b
     return result == PH_OK ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
 
+void ph_queued_encode(const struct ph_queued *queued, struct ph_buf *out)
+{
+    PH_LOCAL_BUF(state, SIZE_MAX);
+    (void)encode(&queued->message, NULL, &state, NULL);
+    ph_flat_row_put(out, ph_uuid_value(&queued->message.id), ph_blob(ph_buf_view(&state)),
+                    ph_blob(queued->content), ph_null());
+}
+
 int ph_queued_decode(struct ph_bytes record, struct ph_queued *out_queued, struct ph_error *err)
 {
     enum { STATE = 1, CONTENT, ERROR };

@@ -33,6 +33,8 @@ int ph_queued_list(struct ph_queue *queue, struct ph_buf *out, struct ph_error *
 /* Appends one record of PH_QUEUED_TYPES. */
 int ph_queued_read(struct ph_queue *queue, const struct ph_uuid *id, struct ph_buf *out,
                    struct ph_error *err) PH_MUST_USE;
+/* The same for a message in memory. */
+void ph_queued_encode(const struct ph_queued *queued, struct ph_buf *out);
 /* The result borrows from RECORD. PH_ENOTFOUND: the message had left the queue. PH_ECORRUPT: it was unreadable. */
 int ph_queued_decode(struct ph_bytes record, struct ph_queued *out_queued, struct ph_error *err) PH_MUST_USE;
 

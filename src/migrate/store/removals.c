@@ -88,8 +88,8 @@ static int create_shelter(struct ph_migration *m, const struct ph_mailbox_row *f
     struct ph_pass *pass = m->pass;
     const uint64_t now_us = ph_real_us(m->target->clock);
     const uint64_t unique[] = {now_us, pass->surplus.count};
-    s->row.id = ph_uuid_from_name(PH_BYTES("#moved"), from->user, ph_bytes_of(unique, sizeof unique));
-    s->row.user = ph_arena_bytes(&pass->arena, from->user);
+    s->row.id = ph_uuid_from_name(PH_BYTES("#moved"), from->user.text, ph_bytes_of(unique, sizeof unique));
+    s->row.user = ph_id_copy(&pass->arena, from->user);
     s->row.name = ph_names_temporary(&s->row.id, &from->id, &pass->arena);
     s->row.uid_validity = (uint32_t)(now_us / 1000000);
     ph_array_push(&pass->surplus, s->row);
@@ -202,7 +202,7 @@ static int ask_source(struct removing *r, const struct ph_place *places, size_t 
     for (size_t k = 0; k < holders.list.count; k++) {
         const struct ph_flat_row holder = ph_flat_rows_at(&holders, k);
         const bool is_wanted =
-            holder.at[2].type == PH_VALUE_NULL || ph_selection_has_owner(m, holder.at[2].bytes);
+            holder.at[2].type == PH_VALUE_NULL || ph_selection_has_owner(m, ph_id_stored(holder.at[2].bytes));
         for (size_t i = 0; is_wanted && i < count; i++) {
             if (ph_uuid_eq(&ids[i], &holder.at[0].uuid)) {
                 r->is_held[i] = true;

@@ -147,11 +147,8 @@ static int apply_changes(struct rounds *r, const struct ph_source_changes *chang
     const bool resumes = r->is_first && r->was_unfinished;
     bool has_ignored = false;
     r->has_queue_changed |= (flags & PH_CHANGES_HAVE_QUEUE) != 0;
-    /* Which rows a selection means depends on the mailboxes and on other tables. */
-    for (size_t i = 0; i < ph_store_table_count; i++) {
-        const bool is_due = is_partial && (has_new_names || has_table_changes);
-        if (!ph_table_is_audit(&ph_store_tables[i]) &&
-            (is_due || (resumes && ph_store_tables[i].scan == PH_STMT_MIGRATE_ANNOTATIONS))) {
+    for (size_t i = 0; resumes && i < ph_store_table_count; i++) {
+        if (ph_store_tables[i].scan == PH_STMT_MIGRATE_ANNOTATIONS) {
             m->pass->tables[i] = ph_i64(0);
         }
     }
@@ -161,12 +158,11 @@ static int apply_changes(struct rounds *r, const struct ph_source_changes *chang
             has_new_names || resumes ||
             (is_partial && !m->pass->has_names && (has_table_changes || changes->mailboxes.list.count > 0))};
     int result = ph_accounts_sync(m, &accounts);
-    /* The accounts are newer than the changes. A mailbox id may be another person's by now, so the messages are listed again. */
-    *out_is_exact = !accounts.has_new_holders;
+    *out_is_exact = true;
     result = result == PH_OK ? ph_deltas_apply(m, &changes->mailboxes, resumes, &has_ignored, out_is_exact)
                              : result;
-    /* For the same reason, a message may have left a mailbox that is gone. */
-    m->pass->has_gap |= has_ignored && (has_new_names || accounts.has_new_holders);
+    /* The list of mailboxes is newer than the changes, so a message may have left a mailbox that is gone. */
+    m->pass->has_gap |= has_ignored && has_new_names;
     return result;
 }
 

@@ -5,7 +5,9 @@
  */
 #include <stdlib.h>
 
+#include "account/domain_settings.h"
 #include "account/record_rows.h"
+#include "auth/credential/tokens.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "delivery/policy/rules.h"
@@ -67,7 +69,7 @@ struct ph_selection *ph_selection_new(void)
 {
     struct ph_selection *s = ph_zalloc(sizeof *s);
     ph_arena_init(&s->arena, 0);
-    s->states_id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
+    s->states_id = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
     for (size_t i = 0; i < ph_record_kind_count; i++) {
         const struct ph_record_kind *kind = &ph_record_kinds[i];
         if (is_copied(kind, PH_OWNER_INDEX)) {
@@ -86,34 +88,38 @@ void ph_selection_free(struct ph_selection **selection)
         for (size_t i = 0; i < PH_SELECTED_COUNT; i++) {
             ph_map_fini(&s->sets[i], NULL);
         }
-        ph_array_fini(&s->users);
+        ph_account_states_free(&s->states);
         ph_arena_fini(&s->arena);
         free(s);
         *selection = NULL;
     }
 }
 
-bool ph_selection_has_name(const struct ph_selection *s, struct ph_bytes name)
+/* NAME is an address or "@domain". */
+static bool is_in_domain(const struct ph_selection *s, struct ph_bytes name)
 {
-    return ph_selection_has(s, PH_SELECTED_USER, name) ||
-           ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(name), 1));
+    return ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(name), 1));
 }
 
-void ph_selection_add_account(struct ph_selection *s, struct ph_bytes name, struct ph_bytes key)
+bool ph_selection_has_id(const struct ph_selection *s, struct ph_id id)
 {
-    ph_selection_add(s, PH_SELECTED_NAME, name);
-    if (ph_selection_has(s, PH_SELECTED_KEY, key)) {
+    return ph_selection_has(s, PH_SELECTED_USER, id.text) ||
+           (is_in_domain(s, ph_id_address(s->states, id)) && ph_id_is_current(s->states, id));
+}
+
+void ph_selection_add_account(struct ph_selection *s, struct ph_id user)
+{
+    if (ph_selection_has(s, PH_SELECTED_ACCOUNT, user.text)) {
         return;
     }
-    ph_selection_add(s, PH_SELECTED_KEY, key);
+    ph_selection_add(s, PH_SELECTED_ACCOUNT, user.text);
     for (size_t i = 0; i < ph_record_kind_count; i++) {
-        const struct ph_record_kind *kind = &ph_record_kinds[i];
-        if (is_copied(kind, PH_OWNER_NAME) || is_copied(kind, PH_OWNER_KEY)) {
-            add_partition(
-                ph_record_rows_id((enum ph_record_id)kind->id, kind->owner == PH_OWNER_KEY ? key : name), s);
+        if (is_copied(&ph_record_kinds[i], PH_OWNER_ID)) {
+            add_partition(ph_record_rows_id((enum ph_record_id)ph_record_kinds[i].id, user), s);
         }
     }
-    add_id(s, PH_SELECTED_READER, ph_record_reader_id(name));
+    add_id(s, PH_SELECTED_SCRIPTS, ph_record_rows_id(PH_RECORD_SCRIPTS, user));
+    add_id(s, PH_SELECTED_READER, ph_record_reader_id(user));
 }
 
 /* Returns the rest of TEXT after PREFIX, or nothing if it starts otherwise. */
@@ -128,14 +134,14 @@ static bool has_owner(const struct ph_selection *s, const struct ph_record_kind 
                       const struct ph_rule *state)
 {
     if (kind->owner == PH_OWNER_NAME || kind->owner == PH_OWNER_VALUE) {
-        return ph_selection_has_name(s, kind->owner == PH_OWNER_NAME ? state->subject : state->value);
+        return is_in_domain(s, kind->owner == PH_OWNER_NAME ? state->subject : state->value);
     }
-    if (kind->owner == PH_OWNER_KEY) {
-        return ph_selection_has(s, PH_SELECTED_KEY, state->subject);
+    if (kind->owner == PH_OWNER_ID) {
+        return ph_selection_has_id(s, ph_id_stored(state->subject));
     }
     const struct ph_bytes term = ph_rule_owner((enum ph_account_state)kind->id, state);
-    const struct ph_bytes key = after(term, "u:");
-    return key.len > 0 ? ph_selection_has(s, PH_SELECTED_KEY, key) : ph_selection_has_name(s, term);
+    const struct ph_id id = ph_term_id(term);
+    return ph_id_is_set(id) ? ph_selection_has_id(s, id) : is_in_domain(s, term);
 }
 
 static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct ph_bytes value)
@@ -154,10 +160,8 @@ static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct 
     case PH_COPY_WITH_MEMBER:
         is_included = ph_selection_has(s, PH_SELECTED_HOME, after(state.subject, "@"));
         break;
-    case PH_COPY_WITH_FORMER: is_included = ph_selection_has(s, PH_SELECTED_FORMER_NAME, name); break;
-    case PH_COPY_WITH_VALUE_DOMAIN:
-        is_included = ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(value), 1));
-        break;
+    case PH_COPY_WITH_FORMER:
+    case PH_COPY_WITH_VALUE_DOMAIN: return false; /* ph_selection_put_addresses adds them */
     }
     return is_included || has_owner(s, kind, &state);
 }
@@ -178,7 +182,7 @@ static bool has_annotation(const struct ph_selection *s, const struct ph_value *
         return has_state(s, row[1].bytes, row[2].bytes);
     }
     if (has_id(s, PH_SELECTED_USER_INDEX, id)) {
-        return ph_selection_has_name(s, after(row[1].bytes, "/"));
+        return ph_selection_has_id(s, ph_id_stored(after(row[1].bytes, "/")));
     }
     if (has_id(s, PH_SELECTED_MAILBOX, id)) {
         return has_metadata(s, row[1].bytes);
@@ -212,23 +216,23 @@ static bool has_domain(const struct ph_selection *s, const struct ph_value *row)
 
 static bool has_user(const struct ph_selection *s, const struct ph_value *row)
 {
-    return ph_selection_has_name(s, row[0].bytes);
+    return ph_selection_has_id(s, ph_id_stored(row[0].bytes));
 }
 
 static bool has_link(const struct ph_selection *s, const struct ph_value *row)
 {
-    return ph_selection_has_name(s, row[1].bytes);
+    return ph_selection_has_id(s, ph_id_stored(row[1].bytes));
 }
 
 static bool has_token(const struct ph_selection *s, const struct ph_value *row)
 {
-    return ph_selection_has_name(s, after(row[1].bytes, "user:"));
+    return ph_selection_has_id(s, ph_token_user(row[1].bytes));
 }
 
 static bool has_limit(const struct ph_selection *s, const struct ph_value *row)
 {
     return row[0].i64 == PH_QUOTA_USER
-               ? ph_selection_has_name(s, row[1].bytes)
+               ? ph_selection_has_id(s, ph_id_stored(row[1].bytes))
                : row[0].i64 == PH_QUOTA_DOMAIN && ph_selection_has(s, PH_SELECTED_DOMAIN, row[1].bytes);
 }
 
@@ -239,10 +243,13 @@ static bool has_mapping(const struct ph_selection *s, const struct ph_value *row
     ph_buf_bytes(&source, row[0].bytes);
     ph_buf_byte(&source, '@');
     ph_buf_bytes(&source, row[1].bytes);
-    const bool is_own = ph_selection_has_name(s, ph_buf_view(&source));
-    return is_own || (ph_selection_has(s, PH_SELECTED_HOME, row[1].bytes) &&
-                      (ph_selection_has(s, PH_SELECTED_USER, after(row[2].bytes, "alias:")) ||
-                       ph_selection_has(s, PH_SELECTED_USER, after(row[2].bytes, "group:"))));
+    const struct ph_id id = ph_id_stored(ph_buf_view(&source));
+    const bool is_at_home =
+        ph_selection_has(s, PH_SELECTED_HOME, ph_domain_of(ph_id_address(s->states, id))) &&
+        ph_id_is_current(s->states, id);
+    return ph_selection_has_id(s, id) ||
+           (is_at_home && (ph_selection_has(s, PH_SELECTED_USER, after(row[2].bytes, "alias:")) ||
+                           ph_selection_has(s, PH_SELECTED_USER, after(row[2].bytes, "group:"))));
 }
 
 ph_selection_rule *ph_selection_rule_of(const struct ph_selection *s, const char *table)
@@ -320,9 +327,23 @@ static void put_set(const struct ph_selection *s, enum ph_selected set, struct p
          at = ph_map_next(&s->sets[set], &at->node)) {
         const struct ph_value id = id_value(at);
         if (set == PH_SELECTED_USER_INDEX) {
-            put_names(s, PH_SELECTED_NAME, "/", &id, keys);
+            put_names(s, PH_SELECTED_ACCOUNT, "/", &id, keys);
         } else {
             put_partition(id, keys);
+        }
+    }
+}
+
+/* The source finds the rows of a domain by the first address of their id. */
+static void put_newcomers(const struct ph_selection *s, struct ph_buf *keys)
+{
+    PH_LOCAL_ARENA(arena);
+    size_t count = 0;
+    const struct ph_renamed *renamed = ph_ids_renamed(s->states, PH_BYTES(""), &arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (is_in_domain(s, renamed[i].address) &&
+            !is_in_domain(s, ph_id_first_address(renamed[i].id.text))) {
+            ph_flat_row_put(keys, ph_text(renamed[i].id.text));
         }
     }
 }
@@ -335,6 +356,7 @@ void ph_selection_put_keys(const struct ph_selection *s, enum ph_table_key kind,
     case PH_KEY_USER:
         put_names(s, PH_SELECTED_USER, "", NULL, keys);
         put_names(s, PH_SELECTED_DOMAIN, "@", NULL, keys);
+        put_newcomers(s, keys);
         break;
     case PH_KEY_ANNOTATIONS:
         ph_selection_put_state_keys(s, keys);

@@ -2,43 +2,69 @@
 #include "migrate/store/settle.h"
 
 #include "account/holds.h"
-#include "account/identity.h"
+#include "base/local.h"
 #include "mailbox/hidden.h"
 #include "mailbox/message/copy.h"
-#include "mailbox/user/move.h"
+#include "mailbox/owner.h"
 #include "migrate/store/pass.h"
+#include "store/account/user.h"
 #include "store/message/state.h"
 
 enum { BATCH_MAX = 256 };
 
 static const struct ph_access administrator = {.is_administrator = true};
 
-/* Only the numbers and flags of *OUT_POSITION are valid. */
-static int read_position(const struct ph_migration_store *store, struct ph_position *out_position,
-                         struct ph_error *err)
+int ph_settle_is_needed(const struct ph_migration_store *store, bool *out_is_copy, struct ph_error *err)
 {
-    struct ph_pass pass = {0};
-    ph_arena_init(&pass.arena, 0);
-    const int result = ph_position_load(&(struct ph_migration){.target = store, .pass = &pass, .err = err});
-    ph_position_fini(&pass.position);
-    ph_arena_fini(&pass.arena);
-    *out_position = pass.position;
-    return result;
-}
-
-int ph_settle_is_needed(const struct ph_migration_store *store, bool *out_is_copy, bool *out_may_be_torn,
-                        struct ph_error *err)
-{
-    struct ph_position position;
     struct ph_checkpoint checkpoint = {PH_MIGRATION_NONE};
-    int result = read_position(store, &position, err);
-    result = result == PH_OK ? ph_checkpoint_get(store->db, NULL, &checkpoint, err) : result;
+    const int result = ph_checkpoint_get(store->db, NULL, &checkpoint, err);
     *out_is_copy = checkpoint.state == PH_MIGRATION_COPYING;
-    *out_may_be_torn = *out_is_copy && !position.has_whole_accounts;
     return result;
 }
 
-/* ---- Accounts ---- */
+/* ---- Renames ---- */
+
+struct addresses {
+    PH_ARRAY(struct ph_bytes) list;
+};
+
+static void note_first_address(struct ph_bytes name, struct ph_bytes value, void *ctx)
+{
+    (void)value;
+    ph_array_push(&((struct addresses *)ctx)->list, ph_id_first_address(name));
+}
+
+/* An id that two addresses stand for keeps the one that it got later. */
+static int settle_address(struct ph_accounts *accounts, struct ph_bytes address, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    const struct ph_address_row row = ph_address_row(states, address);
+    const struct ph_bytes named = ph_id_address(states, row.id);
+    PH_LOCAL_ARENA(arena);
+    if (ph_bytes_eq(named, address)) {
+        return PH_OK;
+    }
+    const bool is_newer = row.since_us > ph_address_row(states, named).since_us ||
+                          (!ph_id_is_current(states, row.id) && row.since_us > 0);
+    return ph_id_rename(accounts, is_newer ? row.id : ph_id_new(accounts, address, &arena), address, PH_NO_ID,
+                        err);
+}
+
+int ph_settle_renames(struct ph_accounts *accounts, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct addresses addresses = {0};
+    int result = PH_OK;
+    ph_account_state_each(states, PH_ACCOUNT_ADDRESS, PH_BYTES(""), note_first_address, &addresses);
+    ph_account_state_each(states, PH_ACCOUNT_NAME, PH_BYTES(""), note_first_address, &addresses);
+    for (size_t i = 0; result == PH_OK && i < addresses.list.count; i++) {
+        result = settle_address(accounts, addresses.list.items[i], err);
+    }
+    ph_array_fini(&addresses.list);
+    return result;
+}
+
+/* ---- Mailboxes ---- */
 
 /* Leaves the user of *OUT_ROW empty if there is no such mailbox. */
 static int find_mailbox(const struct ph_migration_store *store, struct ph_uuid id, struct ph_arena *arena,
@@ -47,25 +73,8 @@ static int find_mailbox(const struct ph_migration_store *store, struct ph_uuid i
     struct ph_error cause = {0};
     *out_row = (struct ph_mailbox_row){.id = id};
     const int result = ph_store_mailbox_get_by_id(store->db, arena, out_row, &cause);
-    out_row->user = result == PH_OK ? out_row->user : PH_BYTES("");
+    out_row->user = result == PH_OK ? out_row->user : PH_NO_ID;
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
-}
-
-int ph_settle_find_successor(const struct ph_migration_store *store, struct ph_bytes name,
-                             struct ph_arena *arena, struct ph_bytes *out_owner, struct ph_error *err)
-{
-    /* The key of an account that was renamed earlier is its first name. */
-    const struct ph_bytes key = ph_identity_key(ph_mailboxes_account_states(store->mailboxes), name, arena);
-    const struct ph_uuid ids[] = {ph_replica_inbox_id(store->mailboxes, name),
-                                  ph_uuid_from_name(PH_BYTES("#private"), key, PH_BYTES("INBOX"))};
-    int result = PH_OK;
-    *out_owner = PH_BYTES("");
-    for (size_t i = 0; result == PH_OK && out_owner->len == 0 && i < sizeof ids / sizeof ids[0]; i++) {
-        struct ph_mailbox_row row;
-        result = find_mailbox(store, ids[i], arena, &row, err);
-        *out_owner = ph_bytes_eq(row.user, name) || ph_hidden_is(row.user) ? *out_owner : row.user;
-    }
-    return result;
 }
 
 /* Call ph_array_fini on *OUT after an error too. */
@@ -75,125 +84,27 @@ static int list_messages(const struct ph_migration_store *store, const struct ph
     return ph_target_places(&(struct ph_migration){.target = store, .err = err}, row, out);
 }
 
-struct temporaries {
-    struct ph_arena arena;
-    PH_ARRAY(struct ph_mailbox_row) list;
+/* The rows borrow from the list. */
+struct mailboxes {
+    struct ph_buf list;
+    PH_ARRAY(struct ph_mailbox_row) rows;
 };
 
-static int note_temporary(const struct ph_mailbox_row *row, void *ctx)
+static void mailboxes_fini(struct mailboxes *all)
 {
-    struct temporaries *t = ctx;
-    if (ph_names_is_temporary(row, &(struct ph_uuid){0})) {
-        ph_array_push(&t->list,
-                      (struct ph_mailbox_row){row->id, ph_arena_bytes(&t->arena, row->user),
-                                              ph_arena_bytes(&t->arena, row->name), row->uid_validity});
+    ph_array_fini(&all->rows);
+    ph_buf_fini(&all->list);
+}
+
+static int read_mailboxes(const struct ph_migration_store *store, struct mailboxes *all, struct ph_error *err)
+{
+    PH_TRY(ph_mailboxes_read(store, false, &all->list, err));
+    for (struct ph_bytes rest = ph_buf_view(&all->list); rest.len > 0;) {
+        struct ph_flat_row record;
+        PH_TRY(ph_flat_row_decode(ph_flat_row_take(&rest), PH_MAILBOX_TYPES, &record, err));
+        ph_array_push(&all->rows, ph_mailbox_of_record(&record));
     }
     return PH_OK;
-}
-
-/* Reports whether a mirror is in the middle of a pass, and INBOX and all its mail are newer than the last complete one. */
-static int is_new_inbox(const struct ph_migration_store *store, const struct ph_mailbox_row *inbox,
-                        bool *out_is_new, struct ph_error *err)
-{
-    struct ph_standby standby;
-    struct ph_position position = {0};
-    struct ph_places messages = {0};
-    int result = ph_standby_get(store->db, &standby, err);
-    if (result == PH_OK && standby.has_copy && inbox->uid_validity >= standby.current_ms / 1000) {
-        result = read_position(store, &position, err);
-    }
-    if (result == PH_OK && position.exists && (position.is_unfinished || position.compared_ms == 0)) {
-        result = list_messages(store, inbox, &messages, err);
-    }
-    *out_is_new = messages.list.count > 0;
-    for (size_t i = 0; i < messages.list.count; i++) {
-        *out_is_new &=
-            (int64_t)(ph_uuid_unix_us(&messages.list.items[i].message) / 1000) > standby.current_ms;
-    }
-    ph_array_fini(&messages.list);
-    return result;
-}
-
-/* Finds the latest time at which INBOX can have been created. Its UIDVALIDITY may be ahead of the clock, so its oldest mail counts too. */
-static int find_creation(const struct ph_migration_store *store, const struct ph_mailbox_row *inbox,
-                         struct ph_arena *arena, uint64_t *out_us, struct ph_error *err)
-{
-    struct ph_places messages = {0};
-    struct ph_message_state state = {0};
-    const struct ph_uuid *oldest = NULL;
-    int result = list_messages(store, inbox, &messages, err);
-    for (size_t i = 0; i < messages.list.count; i++) {
-        const struct ph_uuid *id = &messages.list.items[i].message;
-        oldest = oldest == NULL || ph_uuid_unix_us(id) < ph_uuid_unix_us(oldest) ? id : oldest;
-    }
-    if (result == PH_OK && oldest != NULL) {
-        result = ph_store_message_state_get(store->db, &inbox->id, oldest, 1, arena, &state, err);
-    }
-    const uint64_t named_us = (uint64_t)inbox->uid_validity * 1000000;
-    const uint64_t saved_us = (uint64_t)state.row.save_date_ms * 1000;
-    *out_us = state.exists && state.row.has_save_date && saved_us < named_us ? saved_us : named_us;
-    ph_array_fini(&messages.list);
-    return result;
-}
-
-/* The evidence is a new INBOX, or a temporary mailbox without a destination that has mail from before the INBOX was created. */
-int ph_settle_was_replaced(const struct ph_migration_store *store, struct ph_bytes user,
-                           bool *out_was_replaced, struct ph_error *err)
-{
-    struct ph_mailbox_row inbox = {.user = user, .name = PH_BYTES("INBOX")};
-    struct temporaries t = {0};
-    struct ph_places messages = {0};
-    ph_arena_init(&t.arena, 0);
-    int result = ph_store_mailbox_list(store->db, user, note_temporary, &t, err);
-    for (size_t i = 0; result == PH_OK && i < t.list.count; i++) {
-        struct ph_uuid destination;
-        struct ph_mailbox_row row = {0};
-        (void)ph_names_is_temporary(&t.list.items[i], &destination);
-        result = find_mailbox(store, destination, &t.arena, &row, err);
-        if (result == PH_OK && !ph_bytes_eq(row.user, user)) {
-            result = list_messages(store, &t.list.items[i], &messages, err);
-        }
-    }
-    const bool has_inbox = result == PH_OK && ph_store_mailbox_get(store->db, &inbox, NULL) == PH_OK;
-    *out_was_replaced = false;
-    result = has_inbox ? is_new_inbox(store, &inbox, out_was_replaced, err) : result;
-    uint64_t created_us = 0;
-    if (result == PH_OK && has_inbox && messages.list.count > 0) {
-        result = find_creation(store, &inbox, &t.arena, &created_us, err);
-    }
-    for (size_t i = 0; i < messages.list.count; i++) {
-        *out_was_replaced |= ph_uuid_unix_us(&messages.list.items[i].message) < created_us;
-    }
-    ph_array_fini(&messages.list);
-    ph_array_fini(&t.list);
-    ph_arena_fini(&t.arena);
-    return result;
-}
-
-/* ---- Temporary mailboxes ---- */
-
-/* Call temporaries_fini after an error too. */
-static int find_temporaries(const struct ph_migration_store *store, struct temporaries *out,
-                            struct ph_error *err)
-{
-    struct ph_buf list = PH_BUF(SIZE_MAX);
-    *out = (struct temporaries){0};
-    ph_arena_init(&out->arena, 0);
-    int result = ph_mailboxes_read(store, false, &list, err);
-    for (struct ph_bytes rest = ph_buf_view(&list); result == PH_OK && rest.len > 0;) {
-        struct ph_flat_row record;
-        result = ph_flat_row_decode(ph_flat_row_take(&rest), PH_MAILBOX_TYPES, &record, err);
-        const struct ph_mailbox_row row = ph_mailbox_of_record(&record);
-        result = result == PH_OK ? note_temporary(&row, out) : result;
-    }
-    ph_buf_fini(&list);
-    return result;
-}
-
-static void temporaries_fini(struct temporaries *t)
-{
-    ph_array_fini(&t->list);
-    ph_arena_fini(&t->arena);
 }
 
 /* As in a pass, nothing goes to the vault. */
@@ -208,26 +119,30 @@ static int delete_mailbox(const struct ph_migration_store *store, const struct p
     return result;
 }
 
+/* The evidence is the row of the address. An owner that the copy only does not know yet is not removed. */
+static int check_removed(const struct ph_migration_store *store, struct ph_id user, bool *out_is_removed,
+                         struct ph_error *err)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(store->mailboxes);
+    struct ph_error cause = {0};
+    const bool has_ended = ph_id_eq(ph_address_row(states, ph_id_address(states, user)).previous, user) &&
+                           !ph_id_is_current(states, user);
+    const int result = has_ended ? ph_store_user_check(store->db, user, &cause) : PH_OK;
+    *out_is_removed = result == PH_ENOTFOUND;
+    return result == PH_OK || *out_is_removed ? PH_OK : ph_fail(err, result, "%s", cause.text);
+}
+
 int ph_settle_drop_removed(const struct ph_migration_store *store, struct ph_error *err)
 {
-    struct temporaries t;
-    bool is_copy = false;
-    bool may_be_torn = false;
-    int result = find_temporaries(store, &t, err);
-    result = result == PH_OK ? ph_settle_is_needed(store, &is_copy, &may_be_torn, err) : result;
-    bool *is_removed = ph_arena_zalloc(&t.arena, t.list.count + 1);
-    for (size_t i = 0; result == PH_OK && i < t.list.count; i++) {
-        const struct ph_bytes owner = t.list.items[i].user;
-        is_removed[i] = ph_bytes_eq(owner, PH_BYTES(PH_NAMES_NO_OWNER));
-        result =
-            may_be_torn && !is_removed[i] ? ph_settle_was_replaced(store, owner, &is_removed[i], err) : PH_OK;
+    PH_LOCAL(mailboxes_fini) struct mailboxes all = {.list = PH_BUF(SIZE_MAX)};
+    PH_TRY(read_mailboxes(store, &all, err));
+    for (size_t i = 0; i < all.rows.count; i++) {
+        bool is_removed = false;
+        PH_TRY(check_removed(store, ph_hidden_account(all.rows.items[i].user), &is_removed, err));
+        PH_TRY(is_removed ? delete_mailbox(store, &all.rows.items[i], err) : PH_OK);
     }
-    for (size_t i = 0; result == PH_OK && i < t.list.count; i++) {
-        result = is_removed[i] ? delete_mailbox(store, &t.list.items[i], err) : PH_OK;
-    }
-    temporaries_fini(&t);
     /* A pass does this only at its end. */
-    return result == PH_OK ? ph_holds_admit_copied(store->db, err) : result;
+    return ph_holds_admit_copied(store->db, err);
 }
 
 static int count_copy(size_t index, const struct ph_message_state *state, void *ctx)
@@ -282,12 +197,12 @@ static int return_mail(const struct ph_migration_store *store, const struct ph_m
     struct ph_uuid destination;
     (void)ph_names_is_temporary(row, &destination);
     int result = find_mailbox(store, destination, arena, &found, err);
-    const bool is_usable = ph_bytes_eq(found.user, row->user) && !ph_names_is_temporary(&found, &destination);
+    const bool is_usable = ph_id_eq(found.user, row->user) && !ph_names_is_temporary(&found, &destination);
     if (result == PH_OK) {
         result = ph_mailbox_open(store->mailboxes, &administrator, row->user,
                                  is_usable ? found.name : PH_BYTES("INBOX"), arena, &to, err);
     }
-    /* The pass had set the INBOX aside, and not yet given it to its new owner. */
+    /* The pass had set the INBOX aside, and not yet added the one that replaces it. */
     if (result == PH_OK && ph_uuid_eq(&to.id, &row->id)) {
         return rename_to_inbox(store, row, arena, err);
     }
@@ -304,12 +219,15 @@ static int return_mail(const struct ph_migration_store *store, const struct ph_m
 /* No protocol shows the mailboxes of the vault and of uploads, and their mail expires in any of them. */
 int ph_settle_return_mail(const struct ph_migration_store *store, struct ph_error *err)
 {
-    struct temporaries t;
-    int result = find_temporaries(store, &t, err);
-    for (size_t i = 0; result == PH_OK && i < t.list.count; i++) {
-        const struct ph_mailbox_row *row = &t.list.items[i];
-        result = ph_hidden_is(row->user) ? PH_OK : return_mail(store, row, &t.arena, err);
+    PH_LOCAL(mailboxes_fini) struct mailboxes all = {.list = PH_BUF(SIZE_MAX)};
+    PH_LOCAL_ARENA(arena);
+    PH_TRY(read_mailboxes(store, &all, err));
+    for (size_t i = 0; i < all.rows.count; i++) {
+        const struct ph_mailbox_row *row = &all.rows.items[i];
+        if (ph_names_is_temporary(row, &(struct ph_uuid){0}) && !ph_hidden_is(row->user) &&
+            ph_id_is_current(ph_mailboxes_account_states(store->mailboxes), row->user)) {
+            PH_TRY(return_mail(store, row, &arena, err));
+        }
     }
-    temporaries_fini(&t);
-    return result;
+    return PH_OK;
 }

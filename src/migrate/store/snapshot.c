@@ -15,6 +15,7 @@
 #include "mailbox/tree/catalog.h"
 #include "mailbox/view/view.h"
 #include "migrate/store/migration-private.h"
+#include "store/account/user.h"
 #include "store/cluster/allotment.h"
 #include "store/cluster/catch_up.h"
 #include "store/mailbox/counter.h"
@@ -27,7 +28,7 @@ static const struct ph_access administrator = {.is_administrator = true};
 /* ---- Mailboxes ---- */
 
 /* After a race on Cassandra, an INBOX can hold mail without a path row. It has no lasting UIDVALIDITY then. */
-static int add_unnamed_inbox(const struct ph_migration_store *store, struct ph_bytes user, struct ph_buf *out,
+static int add_unnamed_inbox(const struct ph_migration_store *store, struct ph_id user, struct ph_buf *out,
                              struct ph_error *err)
 {
     struct ph_mailbox_row row = {.user = user, .name = PH_BYTES("INBOX"), .uid_validity = 1};
@@ -35,6 +36,9 @@ static int add_unnamed_inbox(const struct ph_migration_store *store, struct ph_b
     struct ph_uuid first;
     PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 256};
     size_t count = 0;
+    if (!ph_id_is_current(ph_mailboxes_account_states(store->mailboxes), user)) {
+        return PH_OK;
+    }
     PH_TRY(ph_mailbox_open(store->mailboxes, &administrator, user, row.name, &arena, &inbox, err));
     PH_TRY(ph_store_message_id_first(store->db, &inbox.id, &first, 1, &count, err));
     if (count > 0) {
@@ -53,8 +57,9 @@ struct inbox_search {
 static int check_user(void *ctx, const struct ph_flat_row *user, const struct ph_flat_row *inbox)
 {
     const struct inbox_search *search = ctx;
-    return inbox == NULL ? add_unnamed_inbox(search->store, user->at[0].bytes, search->out, search->err)
-                         : PH_OK;
+    return inbox == NULL
+               ? add_unnamed_inbox(search->store, ph_id_stored(user->at[0].bytes), search->out, search->err)
+               : PH_OK;
 }
 
 /* OWNERS lists the users whose INBOX has a path row. */
@@ -81,7 +86,7 @@ static int read_paths(struct ph_db *db, const struct ph_value *owner, struct ph_
         struct ph_mailbox_row row = {0};
         struct ph_bytes name_space = {0};
         int64_t uid_validity = 0;
-        if (!ph_row_uuid(rows, 0, &row.id) || !ph_row_bytes(rows, 1, &row.user) ||
+        if (!ph_row_uuid(rows, 0, &row.id) || !ph_row_bytes(rows, 1, &row.user.text) ||
             !ph_row_bytes(rows, 2, &row.name) || !ph_row_bytes(rows, 4, &name_space) ||
             !ph_bytes_eq(name_space, PH_BYTES("#private"))) {
             continue; /* no protocol shows it */
@@ -90,7 +95,7 @@ static int read_paths(struct ph_db *db, const struct ph_value *owner, struct ph_
         row.uid_validity = (uint32_t)uid_validity;
         ph_mailbox_to_record(&row, out);
         if (ph_bytes_eq(row.name, PH_BYTES("INBOX"))) {
-            ph_flat_row_put(owners, ph_text(row.user));
+            ph_flat_row_put(owners, ph_text(row.user.text));
         }
     }
     return result;
@@ -107,17 +112,23 @@ int ph_mailboxes_read(const struct ph_migration_store *store, bool finds_unnamed
     return PH_OK;
 }
 
-int ph_mailboxes_read_of(const struct ph_migration_store *store, struct ph_bytes user, struct ph_buf *out,
+int ph_mailboxes_read_of(const struct ph_migration_store *store, struct ph_id user, struct ph_buf *out,
                          struct ph_error *err)
 {
     static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
     PH_LOCAL_BUF(owners, SIZE_MAX);
     PH_LOCAL_ARENA(arena);
     for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
-        const struct ph_value owner = ph_text(ph_hidden_user(user, suffixes[i], &arena));
-        PH_TRY(ph_catalog_settle(store->mailboxes, owner.bytes, NULL, err));
-        PH_TRY(read_paths(store->db, &owner, out, &owners, err));
-        PH_TRY(i == 0 && owners.len == 0 ? add_unnamed_inbox(store, user, out, err) : PH_OK);
+        const struct ph_id owner = ph_hidden_user(user, suffixes[i], &arena);
+        const struct ph_value key = ph_text(owner.text);
+        PH_TRY(ph_catalog_settle(store->mailboxes, owner, NULL, err));
+        PH_TRY(read_paths(store->db, &key, out, &owners, err));
+        if (i == 0 && owners.len == 0) {
+            const int result = ph_store_user_check(store->db, user, err); /* the id may be that of a group */
+            PH_TRY(result == PH_OK          ? add_unnamed_inbox(store, user, out, err)
+                   : result == PH_ENOTFOUND ? PH_OK
+                                            : result);
+        }
     }
     return PH_OK;
 }

@@ -28,7 +28,7 @@ static int put_user(struct ph_migration *m, const struct ph_uuid *mailbox, const
 {
     (void)m;
     (void)mailbox;
-    const struct ph_bytes name = row[0].bytes;
+    const struct ph_bytes name = ph_id_first_address(row[0].bytes);
     const uint8_t *at = name.len == 0 ? NULL : memrchr(name.ptr, '@', name.len);
     ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_MIGRATE_USER_PUT, row[0], row[1], row[2], row[3], row[4],
                 row[5], row[6],
@@ -160,10 +160,12 @@ static int read_mappings_of(const struct ph_table_reading *r)
 static int read_limits_of(const struct ph_table_reading *r)
 {
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT];
-    const struct ph_bytes user = r->key->at[0].bytes;
-    const enum ph_quota_scope scope = ph_bytes_starts(user, PH_BYTES("@")) ? PH_QUOTA_DOMAIN : PH_QUOTA_USER;
-    const struct ph_bytes name = ph_bytes_from(user, scope == PH_QUOTA_DOMAIN ? 1 : 0);
-    PH_TRY(ph_store_quota_limits_get(r->store->db, user, limits, r->err));
+    const struct ph_bytes key = r->key->at[0].bytes;
+    const bool is_domain = ph_bytes_starts(key, PH_BYTES("@"));
+    const enum ph_quota_scope scope = is_domain ? PH_QUOTA_DOMAIN : PH_QUOTA_USER;
+    const struct ph_bytes name = ph_bytes_from(key, is_domain ? 1 : 0);
+    PH_TRY(ph_store_quota_limits_get(r->store->db, is_domain ? PH_NO_ID : ph_id_stored(name),
+                                     is_domain ? name : PH_BYTES(""), limits, r->err));
     for (enum ph_quota_type type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         if (limits[scope].is_set[type]) {
             (void)add_limit(&(struct ph_quota_limit_row){scope, name, type, limits[scope].max[type]}, r->out);
@@ -181,22 +183,22 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
 
 static int read_tokens_of(const struct ph_table_reading *r)
 {
-    return ph_user_tokens_list(r->store->db, r->key->at[0].bytes, add_token, r->out, r->err);
+    return ph_user_tokens_list(r->store->db, ph_id_stored(r->key->at[0].bytes), add_token, r->out, r->err);
 }
 
 static int read_link_of(const struct ph_table_reading *r)
 {
     struct ph_user_row user = {0};
-    struct ph_bytes name = {0};
+    struct ph_id linked = {0};
     PH_LOCAL_ARENA(arena);
-    int result = ph_store_user_get(r->store->db, r->key->at[0].bytes, &arena, &user, r->err);
+    int result = ph_store_user_get(r->store->db, ph_id_stored(r->key->at[0].bytes), &arena, &user, r->err);
     if (result == PH_OK && ph_bytes_eq(user.alg, PH_DIRECTORY_ALG)) {
-        result = ph_store_directory_link_get(r->store->db, user.password, &arena, &name, r->err);
+        result = ph_store_directory_link_get(r->store->db, user.password, &arena, &linked, r->err);
     }
-    if (name.len > 0) {
-        ph_flat_row_put(r->out, ph_text(user.password), ph_text(name));
+    if (ph_id_is_set(linked)) {
+        ph_flat_row_put(r->out, ph_text(user.password), ph_text(linked.text));
     }
-    return result;
+    return result == PH_ENOTFOUND ? PH_OK : result; /* the id may be that of a group */
 }
 
 /* ---- The audit log ---- */

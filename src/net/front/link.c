@@ -274,7 +274,7 @@ enum ph_turn ph_link_turn_input(struct ph_conn *conn)
     struct ph_front_link *link = conn->front;
     struct ph_frame frame;
     enum ph_turn turn;
-    if (conn->user != NULL) {
+    if (ph_id_is_set(conn->user)) {
         return leave_frames(conn);
     }
     link->mode = service->read_mode(conn);

@@ -71,7 +71,7 @@ static struct ph_origin origin_of_report(const struct ph_queue_message *message)
     const struct ph_queue_origin *cause = &message->origin;
     return (struct ph_origin){.entry = PH_ENTRY_REPORT,
                               .by.trace = cause->trace[0] == '\0' ? NULL : cause->trace,
-                              .owner = ph_term_domain(ph_bytes_str(ph_queue_owner(message))),
+                              .owner = ph_owner_of_domain(ph_bytes_str(ph_queue_owner(message))),
                               .has_proven_recipient = ph_origin_proves_sender(
                                   cause->entry, (message->marks & PH_QUEUE_SENDER_VERIFIED) != 0)};
 }
@@ -158,10 +158,11 @@ static bool is_confidential(const struct ph_runner_options *options, const struc
 }
 
 /* The user of a local program's mail has no domain. */
-static const char *reader_of(const struct ph_queue_message *message)
+static struct ph_bytes reader_of(struct ph_accounts *accounts, const struct ph_queue_message *message)
 {
-    return message->user[0] != '\0' && message->origin.entry != PH_ENTRY_SENDMAIL ? message->user
-                                                                                  : message->sender;
+    return message->user[0] != '\0' && message->origin.entry != PH_ENTRY_SENDMAIL
+               ? ph_user_name(accounts, ph_queue_user_id(message))
+               : ph_bytes_str(message->sender);
 }
 
 bool ph_notice_send(struct ph_attempt *attempt, const struct ph_dsn_entry *entries, size_t count)
@@ -178,7 +179,7 @@ bool ph_notice_send(struct ph_attempt *attempt, const struct ph_dsn_entry *entri
         .original = ph_buf_view(&original),
         .entries = entries,
         .entry_count = count,
-        .wording = ph_wording_for(options->deliveries, ph_bytes_str(reader_of(attempt->message)),
+        .wording = ph_wording_for(options->deliveries, reader_of(options->accounts, attempt->message),
                                   ph_term_domain(ph_bytes_str(ph_queue_owner(attempt->message)))),
         .is_confidential = is_confidential(options, attempt->message),
     };

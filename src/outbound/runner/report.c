@@ -3,7 +3,7 @@
  * What an operator sees of the runner: log events, the message history, and counters.
  */
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/ids.h"
 #include "base/local.h"
 #include "base/problems.h"
 #include "delivery/counting.h"
@@ -81,7 +81,10 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
         message->user[0] == '\0' && ph_queue_account(message)[0] == '\0' &&
         !ph_domains_are_apart(attempt->runner->options.accounts, ph_bytes_str(ph_queue_owner(message)),
                               ph_bytes_str(message->sender));
-    const char *user = is_senders ? message->sender : ph_queue_account(message);
+    const struct ph_bytes sender = ph_bytes_str(message->sender);
+    const struct ph_id user = !is_senders                            ? ph_queue_account_id(message)
+                              : ph_id_is_set(message->sender_holder) ? message->sender_holder
+                                                                     : ph_id_stored(sender);
     const bool is_repeated =
         result == PH_RUNNER_DEFERRED &&
         attempt->recipients[outcome->recipient].last_reply == ph_report_hash_reply(&outcome->result);
@@ -89,13 +92,13 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
         return;
     }
     PH_LOCAL_ARENA(arena);
-    struct ph_bytes name;
+    struct ph_account_states *states = ph_accounts_states(attempt->runner->options.accounts);
     by.from = message->origin.from.len == 0 ? NULL : ph_arena_strdup(&arena, message->origin.from);
-    const bool exists = ph_identity_follow(ph_accounts_states(attempt->runner->options.accounts),
-                                           ph_bytes_str(user), message->queued_us, &arena, &name);
+    const bool exists = ph_id_survives(states, user, message->queued_us);
     const struct ph_history_event event = {
         .name = result_names[result],
-        .user = exists ? name : PH_BYTES(""), /* not in the history of the next holder of the name */
+        .user = exists ? user : PH_NO_ID, /* the address and its domain may be another's now */
+        .address = exists && is_senders && !ph_id_is_renamed(states, user) ? sender : PH_BYTES(""),
         .has_sender = true,
         .sender = ph_bytes_str(message->sender),
         .recipient = message->recipients[outcome->recipient].address,

@@ -22,7 +22,9 @@ void ph_waiting_add(struct ph_waiting *waiting, struct ph_batch *batch)
     const struct ph_bytes customer =
         runner->is_ended ? owner : ph_customer_of(runner->options.accounts, ph_domain_of(owner), &arena);
     const struct ph_owners owners = {
-        {ph_hash_keyed(&runner->hash_key, owner), ph_hash_keyed(&runner->hash_key, customer) + 1}, 0};
+        {ph_hash_keyed(&runner->hash_key, ph_queue_owner_id(batch->attempt->message).text),
+         ph_hash_keyed(&runner->hash_key, customer) + 1},
+        0};
     ph_fair_queue_push(batch->attempt->is_fresh ? &waiting->fresh : &waiting->retries, batch, &owners);
     waiting->last = batch;
 }

@@ -279,7 +279,7 @@ int ph_pickup_deliver(struct ph_pickup_attempt *attempt, int fd, struct ph_error
     enum ph_smtp_reply reply = check_envelope(attempt, &sender);
     reply = result == PH_ELIMIT ? PH_SMTP_REPLY_TOO_LARGE : reply;
     const struct ph_origin origin = {.entry = PH_ENTRY_SENDMAIL,
-                                     .account = ph_bytes_str(ph_smtp_local_account(attempt->uid, arena))};
+                                     .account = ph_smtp_local_account(attempt->uid, arena)};
     struct ph_delivery *delivery = ph_delivery_new(
         attempt->options->context->deliveries, &origin,
         reply == PH_SMTP_NO_REPLY ? ph_smtp_path_address(&sender) : claimed(attempt, submission->sender));

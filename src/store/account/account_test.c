@@ -49,13 +49,13 @@ static int add_domain(const char *domain)
 
 static int remove_domain(const char *domain)
 {
-    const int result = ph_store_domain_remove(f.db, begin(), ph_bytes_str(domain), &f.err);
-    return result == PH_OK ? apply() : result;
+    ph_store_domain_remove(begin(), ph_bytes_str(domain), 0);
+    return apply();
 }
 
 static struct ph_user_row user_row(const char *name)
 {
-    return (struct ph_user_row){.name = ph_bytes_str(name),
+    return (struct ph_user_row){.id = ph_id_stored(ph_bytes_str(name)),
                                 .password = PH_BYTES("hash"),
                                 .alg = PH_BYTES("argon2id"),
                                 .scram_salt = PH_BYTES("salt\0salt"),
@@ -96,9 +96,23 @@ static void a_domain_with_users_stays(void **state)
     assert_int_equal(add_user("a@example.org", "example.org"), PH_OK);
     assert_int_equal(remove_domain("example.org"), PH_EBUSY);
     assert_int_equal(ph_store_domain_check(f.db, PH_BYTES("example.org"), &f.err), PH_OK);
-    ph_store_user_remove(begin(), PH_BYTES("a@example.org"));
+    ph_store_user_remove(begin(), ph_id_stored(PH_BYTES("a@example.org")));
     assert_int_equal(apply(), PH_OK);
     assert_int_equal(remove_domain("example.org"), PH_OK);
+}
+
+static void a_row_is_listed_under_its_first_domain(void **state)
+{
+    (void)state;
+    struct ph_store_names names;
+    assert_int_equal(add_domain("b.example"), PH_OK);
+    assert_int_equal(add_user("a@a.example#17", "b.example"), PH_OK);
+    assert_int_equal(ph_store_user_page(f.db, PH_BYTES("a.example"), PH_BYTES(""), &f.arena, &names, &f.err),
+                     PH_OK);
+    assert_int_equal(names.count, 1);
+    assert_int_equal(add_domain("a.example"), PH_OK);
+    ph_store_domain_remove(begin(), PH_BYTES("a.example"), 1);
+    assert_int_equal(apply(), PH_OK);
 }
 
 static void a_user_row_comes_back_as_written(void **state)
@@ -106,13 +120,14 @@ static void a_user_row_comes_back_as_written(void **state)
     (void)state;
     struct ph_user_row row;
     assert_int_equal(add_domain("example.org"), PH_OK);
-    assert_int_equal(ph_store_user_get(f.db, PH_BYTES("a@example.org"), &f.arena, &row, &f.err),
+    assert_int_equal(ph_store_user_get(f.db, ph_id_stored(PH_BYTES("a@example.org")), &f.arena, &row, &f.err),
                      PH_ENOTFOUND);
     assert_int_equal(add_user("a@example.org", "example.org"), PH_OK);
     assert_int_equal(add_user("a@example.org", "example.org"), PH_ECONFLICT);
-    assert_int_equal(ph_store_user_check(f.db, PH_BYTES("a@example.org"), &f.err), PH_OK);
-    assert_int_equal(ph_store_user_get(f.db, PH_BYTES("a@example.org"), &f.arena, &row, &f.err), PH_OK);
-    assert_bytes(row.name, PH_BYTES("a@example.org"));
+    assert_int_equal(ph_store_user_check(f.db, ph_id_stored(PH_BYTES("a@example.org")), &f.err), PH_OK);
+    assert_int_equal(ph_store_user_get(f.db, ph_id_stored(PH_BYTES("a@example.org")), &f.arena, &row, &f.err),
+                     PH_OK);
+    assert_bytes(row.id.text, PH_BYTES("a@example.org"));
     assert_bytes(row.password, PH_BYTES("hash"));
     assert_bytes(row.alg, PH_BYTES("argon2id"));
     assert_true(row.has_scram);
@@ -133,14 +148,15 @@ static void a_password_is_replaced_as_a_whole(void **state)
     assert_int_equal(add_domain("example.org"), PH_OK);
     assert_int_equal(add_user("a@example.org", "example.org"), PH_OK);
     assert_int_equal(ph_store_user_set_password(f.db, &row, &f.arena, &f.err), PH_OK);
-    assert_int_equal(ph_store_user_get(f.db, PH_BYTES("a@example.org"), &f.arena, &row, &f.err), PH_OK);
+    assert_int_equal(ph_store_user_get(f.db, ph_id_stored(PH_BYTES("a@example.org")), &f.arena, &row, &f.err),
+                     PH_OK);
     assert_bytes(row.password, PH_BYTES("other"));
     assert_bytes(row.alg, PH_BYTES("SHA-512"));
     assert_false(row.has_scram);
     assert_int_equal(row.scram_salt.len, 0);
-    ph_store_user_remove(begin(), PH_BYTES("a@example.org"));
+    ph_store_user_remove(begin(), ph_id_stored(PH_BYTES("a@example.org")));
     assert_int_equal(apply(), PH_OK);
-    ph_store_user_remove(begin(), PH_BYTES("a@example.org"));
+    ph_store_user_remove(begin(), ph_id_stored(PH_BYTES("a@example.org")));
     assert_int_equal(apply(), PH_ENOTFOUND);
 }
 
@@ -249,9 +265,6 @@ static void mappings_by_source(void **state)
     ph_store_mapping_remove_source(begin(), PH_BYTES("info"), PH_BYTES("a.example"));
     assert_int_equal(apply(), PH_OK);
     assert_mappings("info", "a.example", "");
-    assert_int_equal(ph_store_mapping_remove_domain(f.db, begin(), PH_BYTES("a.example"), &f.err), PH_OK);
-    assert_int_equal(apply(), PH_OK);
-    assert_mappings("*", "a.example", "");
     assert_mappings("info", "b.example", "alias:c@a.example ");
 }
 
@@ -274,6 +287,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_domain_is_added_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_domain_with_users_stays, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_row_is_listed_under_its_first_domain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_user_row_comes_back_as_written, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_password_is_replaced_as_a_whole, set_up, tear_down),
         cmocka_unit_test_setup_teardown(users_are_listed_by_name_in_pages, set_up, tear_down),

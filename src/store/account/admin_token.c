@@ -4,6 +4,12 @@
 #include "db/statement_ids.h"
 #include "store/account/account_index.h"
 
+struct ph_id ph_token_user(struct ph_bytes scopes)
+{
+    const struct ph_bytes prefix = PH_BYTES(PH_TOKEN_OF_USER);
+    return ph_bytes_starts(scopes, prefix) ? ph_id_stored(ph_bytes_from(scopes, prefix.len)) : PH_NO_ID;
+}
+
 /* False for a row that says too little, which no token is then taken for. */
 static bool read_row(const struct ph_rows *rows, struct ph_admin_token_row *out_row)
 {

@@ -5,6 +5,7 @@
 #ifndef PH_STORE_ADMIN_TOKEN_H
 #define PH_STORE_ADMIN_TOKEN_H
 
+#include "base/id.h"
 #include "db/account_index.h"
 #include "db/db.h"
 
@@ -15,6 +16,9 @@ struct ph_admin_token_row {
     int64_t created_ms;
     int64_t expires_ms; /* 0: never */
 };
+
+/* Returns the user whose token has the stored SCOPES. It is not set for a token of the admin API. */
+struct ph_id ph_token_user(struct ph_bytes scopes);
 
 /* The row's views are in ARENA, or live during EACH. */
 int ph_store_admin_token_get(struct ph_db *db, struct ph_bytes hash, struct ph_arena *arena,

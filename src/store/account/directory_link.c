@@ -5,25 +5,25 @@
 #include "db/statement_ids.h"
 
 int ph_store_directory_link_get(struct ph_db *db, struct ph_bytes id, struct ph_arena *arena,
-                                struct ph_bytes *out_name, struct ph_error *err)
+                                struct ph_id *out_user, struct ph_error *err)
 {
     struct ph_rows *rows;
     struct ph_bytes name;
-    *out_name = (struct ph_bytes){0};
+    *out_user = PH_NO_ID;
     int result = ph_db_query(db, &rows, err, PH_STMT_DIRECTORY_LINK_GET, ph_text(id));
     if (result != PH_OK) {
         return result;
     }
     result = ph_rows_next(rows, err);
     if (result == 1 && ph_row_bytes(rows, 0, &name)) {
-        *out_name = ph_arena_bytes(arena, name);
+        *out_user = ph_id_stored(ph_arena_bytes(arena, name));
     }
     ph_rows_end(&rows);
     return result < 0 ? result : PH_OK;
 }
 
 /* Replaces *ID by that of the next link. It is empty after the last one. */
-static int read_next(struct ph_db *db, struct ph_arena *arena, struct ph_bytes *id, struct ph_bytes *out_name,
+static int read_next(struct ph_db *db, struct ph_arena *arena, struct ph_bytes *id, struct ph_id *out_user,
                      struct ph_error *err)
 {
     PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
@@ -36,27 +36,27 @@ static int read_next(struct ph_db *db, struct ph_arena *arena, struct ph_bytes *
         (void)ph_row_bytes(rows, 1, &name);
     }
     *id = ph_arena_bytes(arena, next);
-    *out_name = ph_arena_bytes(arena, name);
+    *out_user = ph_id_stored(ph_arena_bytes(arena, name));
     return result < 0 ? result : PH_OK;
 }
 
 int ph_store_directory_link_each(struct ph_db *db, struct ph_arena *arena,
-                                 int (*each)(struct ph_bytes id, struct ph_bytes name, void *ctx), void *ctx,
+                                 int (*each)(struct ph_bytes id, struct ph_id user, void *ctx), void *ctx,
                                  struct ph_error *err)
 {
     for (struct ph_bytes id = PH_BYTES("");;) {
-        struct ph_bytes name = {0};
-        PH_TRY(read_next(db, arena, &id, &name, err));
+        struct ph_id user = {0};
+        PH_TRY(read_next(db, arena, &id, &user, err));
         if (id.len == 0) {
             return PH_OK;
         }
-        PH_TRY(each(id, name, ctx));
+        PH_TRY(each(id, user, ctx));
     }
 }
 
-void ph_store_directory_link_put(struct ph_plan *plan, struct ph_bytes id, struct ph_bytes name)
+void ph_store_directory_link_put(struct ph_plan *plan, struct ph_bytes id, struct ph_id user)
 {
-    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_DIRECTORY_LINK_PUT, ph_text(id), ph_text(name));
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_DIRECTORY_LINK_PUT, ph_text(id), ph_text(user.text));
 }
 
 void ph_store_directory_link_remove(struct ph_plan *plan, struct ph_bytes id)

@@ -3,7 +3,6 @@
 
 #include "base/local.h"
 #include "db/statement_ids.h"
-#include "store/account/user.h"
 
 int ph_store_domain_check(struct ph_db *db, struct ph_bytes domain, struct ph_error *err)
 {
@@ -35,11 +34,8 @@ void ph_store_domain_add(struct ph_plan *plan, struct ph_bytes domain)
     ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_DOMAIN_INSERT, ph_text(domain));
 }
 
-int ph_store_domain_remove(struct ph_db *db, struct ph_plan *plan, struct ph_bytes domain,
-                           struct ph_error *err)
+void ph_store_domain_remove(struct ph_plan *plan, struct ph_bytes domain, size_t former_users)
 {
-    ph_plan_require(plan, PH_EBUSY, PH_STAGE_REMOVE_TRUTH, PH_STMT_DOMAIN_DELETE_UNUSED, ph_text(domain));
-    struct ph_store_names users;
-    const int result = ph_store_user_page(db, domain, PH_BYTES(""), plan->arena, &users, err);
-    return result == PH_OK && users.count > 0 ? ph_fail(err, PH_EBUSY, "the domain has users") : result;
+    ph_plan_require(plan, PH_EBUSY, PH_STAGE_REMOVE_TRUTH, PH_STMT_DOMAIN_DELETE_UNUSED, ph_text(domain),
+                    ph_i64((int64_t)former_users));
 }

@@ -17,9 +17,8 @@ int ph_store_domain_page(struct ph_db *db, struct ph_bytes after, struct ph_aren
 
 /* The plan fails with PH_ECONFLICT where it exists. */
 void ph_store_domain_add(struct ph_plan *plan, struct ph_bytes domain);
-/* Returns PH_EBUSY if the domain has users. The plan fails with PH_EBUSY if the domain does not exist, and on SQLite also if a
- * user has been added in the meantime. */
-int ph_store_domain_remove(struct ph_db *db, struct ph_plan *plan, struct ph_bytes domain,
-                           struct ph_error *err) PH_MUST_USE;
+/* The caller has found no user in the domain, and FORMER_USERS rows of ids that were created in it. The plan fails with PH_EBUSY if the
+ * domain does not exist, and on SQLite also if a user has been added in the meantime. */
+void ph_store_domain_remove(struct ph_plan *plan, struct ph_bytes domain, size_t former_users);
 
 #endif

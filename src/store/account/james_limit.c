@@ -120,17 +120,15 @@ static int read_name(struct ph_db *db, enum ph_quota_scope scope, struct ph_byte
     return ph_db_query_each(db, reads, reads_per_name(db), NULL, take_rows, out_merged, err);
 }
 
-int ph_james_limits_get(struct ph_db *db, struct ph_bytes user,
+int ph_james_limits_get(struct ph_db *db, struct ph_id user, struct ph_bytes domain,
                         struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT], struct ph_error *err)
 {
     PH_LOCAL(ph_arena_fini) struct ph_arena arena = {.chunk_bytes = 1024};
     struct ph_db_read reads[PH_QUOTA_SCOPE_COUNT * READS_PER_NAME_MAX];
     struct merged merged[PH_QUOTA_SCOPE_COUNT];
-    const size_t at = ph_bytes_find(user, '@');
-    const struct ph_bytes domain = ph_bytes_from(user, at < user.len ? at + 1 : at);
     for (unsigned scope = 0; scope < PH_QUOTA_SCOPE_COUNT; scope++) {
         merged[scope] = (struct merged){db};
-        build_reads(&arena, scope, scope == PH_QUOTA_DOMAIN ? domain : user,
+        build_reads(&arena, scope, scope == PH_QUOTA_DOMAIN ? domain : user.text,
                     &reads[scope * reads_per_name(db)]);
     }
     const int result =
@@ -141,13 +139,13 @@ int ph_james_limits_get(struct ph_db *db, struct ph_bytes user,
     return result;
 }
 
-int ph_store_james_sieve_limit(struct ph_db *db, struct ph_bytes user, uint64_t *bytes, struct ph_error *err)
+int ph_store_james_sieve_limit(struct ph_db *db, struct ph_id user, uint64_t *bytes, struct ph_error *err)
 {
     PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
     struct merged merged = {db};
     PH_TRY(ph_db_query(db, &rows, err, PH_STMT_QUOTA_LIMIT_GET_DATED,
-                       ph_text_str(ph_quota_scope_word(user.len > 0 ? PH_QUOTA_USER : PH_QUOTA_GLOBAL)),
-                       ph_text(user.len > 0 ? user : PH_BYTES("GLOBAL"))));
+                       ph_text_str(ph_quota_scope_word(ph_id_is_set(user) ? PH_QUOTA_USER : PH_QUOTA_GLOBAL)),
+                       ph_text(ph_id_is_set(user) ? user.text : PH_BYTES("GLOBAL"))));
     int result;
     while ((result = ph_rows_next(rows, err)) == 1) {
         if (is_limit_of(rows, "SIEVE", PH_QUOTA_OCTETS)) {

@@ -18,9 +18,9 @@ bool ph_store_james_limits_apply(const struct ph_db *db);
 void ph_store_limit_set(const struct ph_db *db, struct ph_plan *plan, enum ph_quota_scope scope,
                         struct ph_bytes name, enum ph_quota_type type, const uint64_t *max);
 
-/* Reads the limit on the size of USER's scripts that James 3.9 has, or with an empty USER its default. Leaves *BYTES unchanged if
+/* Reads the limit on the size of USER's scripts that James 3.9 has, or with PH_NO_ID its default. Leaves *BYTES unchanged if
  * there is none. Blocks. */
-int ph_store_james_sieve_limit(struct ph_db *db, struct ph_bytes user, uint64_t *bytes,
+int ph_store_james_sieve_limit(struct ph_db *db, struct ph_id user, uint64_t *bytes,
                                struct ph_error *err) PH_MUST_USE;
 
 /* Finds out whether James's limit is missing or older than ROW, which has the component `mailbox`. Only where

@@ -17,7 +17,7 @@ static void take_row(const struct ph_rows *rows, enum ph_james_tables table, str
     }
 }
 
-int ph_store_james_usage_get(struct ph_db *db, enum ph_james_tables table, struct ph_bytes user,
+int ph_store_james_usage_get(struct ph_db *db, enum ph_james_tables table, struct ph_id user,
                              struct ph_james_usage *out_usage, struct ph_error *err)
 {
     const ph_stmt_id stmt =
@@ -26,7 +26,8 @@ int ph_store_james_usage_get(struct ph_db *db, enum ph_james_tables table, struc
     struct ph_rows *rows;
     ph_arena_init(&arena, 512);
     *out_usage = (struct ph_james_usage){0};
-    int result = ph_db_query(db, &rows, err, stmt, ph_text(ph_quota_identifier(&arena, PH_QUOTA_USER, user)));
+    int result =
+        ph_db_query(db, &rows, err, stmt, ph_text(ph_quota_identifier(&arena, PH_QUOTA_USER, user.text)));
     if (result == PH_OK) {
         while ((result = ph_rows_next(rows, err)) == 1) {
             take_row(rows, table, out_usage);
@@ -38,10 +39,10 @@ int ph_store_james_usage_get(struct ph_db *db, enum ph_james_tables table, struc
 }
 
 void ph_store_james_usage_add(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_james_tables table,
-                              struct ph_bytes user, struct ph_james_usage change)
+                              struct ph_id user, struct ph_james_usage change)
 {
     ph_plan_add(plan, stage,
                 table == PH_JAMES_USAGE_3_8 ? PH_STMT_USAGE_JAMES_3_8_ADD : PH_STMT_USAGE_JAMES_3_9_ADD,
-                ph_text(ph_quota_identifier(plan->arena, PH_QUOTA_USER, user)), ph_i64(change.messages),
+                ph_text(ph_quota_identifier(plan->arena, PH_QUOTA_USER, user.text)), ph_i64(change.messages),
                 ph_i64(change.bytes));
 }

@@ -6,6 +6,7 @@
 #ifndef PH_STORE_JAMES_USAGE_H
 #define PH_STORE_JAMES_USAGE_H
 
+#include "base/id.h"
 #include "db/james_tables.h"
 
 /* A counter can be negative. */
@@ -15,10 +16,10 @@ struct ph_james_usage {
 };
 
 /* A user without a row has a usage of zero. */
-int ph_store_james_usage_get(struct ph_db *db, enum ph_james_tables table, struct ph_bytes user,
+int ph_store_james_usage_get(struct ph_db *db, enum ph_james_tables table, struct ph_id user,
                              struct ph_james_usage *out_usage, struct ph_error *err) PH_MUST_USE;
 /* The plan does not wait for this update and ignores its failure. It is not idempotent. */
 void ph_store_james_usage_add(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_james_tables table,
-                              struct ph_bytes user, struct ph_james_usage change);
+                              struct ph_id user, struct ph_james_usage change);
 
 #endif

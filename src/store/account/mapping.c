@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/mapping.h"
 
+#include "base/id.h"
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "store/account/account_index.h"
 
@@ -114,6 +116,7 @@ int ph_store_mapping_each(struct ph_db *db, struct ph_bytes source, ph_mapping_r
                           struct ph_error *err)
 {
     struct ph_mapping_row row = row_of(source, PH_BYTES(""));
+    row.user = row.user.len == 0 ? PH_BYTES("*") : row.user;
     struct texts texts = {0};
     ph_arena_init(&texts.arena, 0);
     int result = ph_store_mapping_get(db, row.user, row.domain, keep_text, &texts, err);
@@ -138,7 +141,7 @@ static struct ph_db_read check_entry(const struct ph_index_entry *entry, struct 
 static int read_entries(struct ph_db *db, const struct ph_mapping_search *search, struct ph_arena *arena,
                         struct ph_index_entries *entries, struct ph_error *err)
 {
-    const struct ph_mapping_row target = row_of(search->to, PH_BYTES(""));
+    const struct ph_mapping_row target = row_of(ph_id_first_address(search->to), PH_BYTES(""));
     const char ends[] = {'@', search->subaddress_separator, '\0'};
     int result = PH_OK;
     if (search->from_domain.len > 0) {
@@ -164,6 +167,45 @@ static int read_entries(struct ph_db *db, const struct ph_mapping_search *search
     return result == PH_OK ? ph_store_index_verify(db, check_entry, entries, err) : result;
 }
 
+/* SQLite has an index of the column `mapping`. Appends the rows in which that starts with PREFIX. */
+static int read_range(struct ph_db *db, const char *prefix, struct ph_arena *arena,
+                      struct ph_index_entries *entries, struct ph_error *err)
+{
+    const char *end = ph_arena_printf(arena, "%s\xf4\x8f\xbf\xbf", prefix); /* U+10FFFF */
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
+    int result = ph_db_query(db, &rows, err, PH_STMT_MAPPING_TARGETS, ph_text_str(prefix), ph_text_str(end));
+    while (result >= 0 && (result = ph_rows_next(rows, err)) == 1) {
+        struct ph_mapping_row row;
+        if (!ph_row_bytes(rows, 0, &row.user) || !ph_row_bytes(rows, 1, &row.domain) ||
+            !ph_row_bytes(rows, 2, &row.mapping)) {
+            return ph_fail(err, PH_ECORRUPT, "rrt: a row has no key");
+        }
+        const char *source = ph_arena_printf(arena, "%s@%s", ph_arena_strdup(arena, row.user),
+                                             ph_arena_strdup(arena, row.domain));
+        const struct ph_index_entry entry = {.source = ph_bytes_str(source),
+                                             .item = ph_arena_bytes(arena, row.mapping)};
+        ph_array_push(&entries->list, entry);
+    }
+    return result;
+}
+
+static int read_ranges(struct ph_db *db, const struct ph_mapping_search *search, struct ph_arena *arena,
+                       struct ph_index_entries *entries, struct ph_error *err)
+{
+    static const char *const types[] = {"alias", "group", "forward"};
+    const char *target = ph_arena_strdup(arena, search->to);
+    const char *local = ph_arena_strdup(arena, row_of(search->to, PH_BYTES("")).user);
+    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+        PH_TRY(read_range(db, ph_arena_printf(arena, "%s:%s", types[i], target), arena, entries, err));
+        if (search->subaddress_separator != '\0') {
+            const char *prefix =
+                ph_arena_printf(arena, "%s:%s%c", types[i], local, search->subaddress_separator);
+            PH_TRY(read_range(db, prefix, arena, entries, err));
+        }
+    }
+    return PH_OK;
+}
+
 struct prefix_scan {
     struct ph_bytes prefix;
     ph_mapping_row_each *each;
@@ -187,16 +229,17 @@ int ph_store_mapping_search(struct ph_db *db, const struct ph_mapping_search *se
                                                   take_with_prefix, &scan, err);
         return scan.has_ended ? PH_OK : scanned;
     }
+    const bool has_ranges = ph_db_traits(db)->is_local && row_of(search->to, PH_BYTES("")).user.len > 0;
     bool has_index = false;
     int result = ph_store_index_is_complete(db, &has_index, err);
-    if (!has_index) {
+    if (!has_index && !has_ranges) {
         return result == PH_OK ? ph_store_mapping_scan(db, (struct ph_mapping_row){0}, each, ctx, err)
                                : result;
     }
     struct ph_index_entries entries = {0};
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    result = read_entries(db, search, &arena, &entries, err);
+    result = (has_ranges ? read_ranges : read_entries)(db, search, &arena, &entries, err);
     for (size_t i = 0; result == PH_OK && i < entries.list.count; i++) {
         const struct ph_mapping_row row = row_of(entries.list.items[i].source, entries.list.items[i].item);
         result = each(&row, &arena, ctx);
@@ -223,31 +266,4 @@ void ph_store_mapping_remove(struct ph_plan *plan, const struct ph_mapping_row *
 void ph_store_mapping_remove_source(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes domain)
 {
     ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_MAPPING_DELETE_SOURCE, ph_text(user), ph_text(domain));
-}
-
-struct removal {
-    struct ph_plan *plan;
-    struct ph_bytes domain;
-};
-
-static int remove_if_in_domain(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
-{
-    (void)arena;
-    const struct removal *removal = ctx;
-    if (ph_bytes_eq(row->domain, removal->domain)) {
-        ph_plan_add(removal->plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_MAPPING_DELETE, ph_text(row->user),
-                    ph_text(row->domain), ph_text(row->mapping));
-    }
-    return PH_OK;
-}
-
-int ph_store_mapping_remove_domain(struct ph_db *db, struct ph_plan *plan, struct ph_bytes domain,
-                                   struct ph_error *err)
-{
-    if (ph_db_traits(db)->is_local) {
-        ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_MAPPING_DELETE_DOMAIN, ph_text(domain));
-        return PH_OK;
-    }
-    return ph_store_mapping_search(db, &(struct ph_mapping_search){.from_domain = domain},
-                                   remove_if_in_domain, &(struct removal){plan, domain}, err);
 }

@@ -17,7 +17,7 @@ const char *ph_quota_scope_word(enum ph_quota_scope scope);
 const char *ph_quota_type_word(enum ph_quota_type type);
 
 /* These do the work of ph_store_quota_limits_get and ph_store_quota_limits_list where James's limits apply. */
-int ph_james_limits_get(struct ph_db *db, struct ph_bytes user,
+int ph_james_limits_get(struct ph_db *db, struct ph_id user, struct ph_bytes domain,
                         struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT],
                         struct ph_error *err) PH_MUST_USE;
 int ph_james_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),

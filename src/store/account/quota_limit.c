@@ -80,20 +80,19 @@ static int take_limits(struct ph_rows *rows, size_t index, void *ctx, struct ph_
     return result;
 }
 
-int ph_store_quota_limits_get(struct ph_db *db, struct ph_bytes user,
+int ph_store_quota_limits_get(struct ph_db *db, struct ph_id user, struct ph_bytes domain,
                               struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT], struct ph_error *err)
 {
     if (ph_store_james_limits_apply(db)) {
-        return ph_james_limits_get(db, user, out_limits, err);
+        return ph_james_limits_get(db, user, domain, out_limits, err);
     }
     struct ph_arena arena;
     struct ph_value params[PH_QUOTA_SCOPE_COUNT][2];
     struct ph_db_read reads[PH_QUOTA_SCOPE_COUNT];
-    size_t at = ph_bytes_find(user, '@');
     ph_arena_init(&arena, 512);
     memset(out_limits, 0, PH_QUOTA_SCOPE_COUNT * sizeof *out_limits);
     for (unsigned i = 0; i < PH_QUOTA_SCOPE_COUNT; i++) {
-        struct ph_bytes name = i == PH_QUOTA_DOMAIN ? ph_bytes_from(user, at < user.len ? at + 1 : at) : user;
+        struct ph_bytes name = i == PH_QUOTA_DOMAIN ? domain : user.text;
         params[i][0] = ph_text_str(scope_words[i]);
         params[i][1] = ph_text(ph_quota_identifier(&arena, i, name));
         reads[i] = (struct ph_db_read){PH_STMT_QUOTA_LIMIT_GET, 2, params[i]};

@@ -7,6 +7,7 @@
 #ifndef PH_STORE_QUOTA_LIMIT_H
 #define PH_STORE_QUOTA_LIMIT_H
 
+#include "base/id.h"
 #include "db/db.h"
 
 /* From the one that counts first on. */
@@ -21,8 +22,8 @@ struct ph_quota_limits {
     uint64_t max[PH_QUOTA_TYPE_COUNT];
 };
 
-/* Of USER, his domain and everybody, side by side. */
-int ph_store_quota_limits_get(struct ph_db *db, struct ph_bytes user,
+/* Reads the limits of USER, of DOMAIN and of everybody. USER may be PH_NO_ID, and DOMAIN empty. */
+int ph_store_quota_limits_get(struct ph_db *db, struct ph_id user, struct ph_bytes domain,
                               struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT],
                               struct ph_error *err) PH_MUST_USE;
 /* Whether anything is set for anybody. */
@@ -30,7 +31,7 @@ int ph_store_quota_limits_any(struct ph_db *db, bool *out_any, struct ph_error *
 
 struct ph_quota_limit_row {
     enum ph_quota_scope scope;
-    struct ph_bytes name; /* a user, a domain, or empty */
+    struct ph_bytes name; /* the text of a user's id, a domain, or empty */
     enum ph_quota_type type;
     uint64_t max;
     bool is_james; /* it is in quotaLimit, in the spelling of James 3.9 */

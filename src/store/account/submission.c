@@ -14,12 +14,12 @@ static struct ph_value topic_of(const struct ph_uuid *submission)
     return ph_uuid_value(&topic);
 }
 
-void ph_store_submission_add(struct ph_db *db, struct ph_plan *plan, struct ph_bytes user,
+void ph_store_submission_add(struct ph_db *db, struct ph_plan *plan, struct ph_id user,
                              const struct ph_submission_event *event)
 {
     const struct ph_uuid *const topics[] = {&event->submission, NULL};
     for (size_t i = 0; i < sizeof topics / sizeof topics[0]; i++) {
-        ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_SUBMISSION_PUT, ph_text(user), topic_of(topics[i]),
+        ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_SUBMISSION_PUT, ph_text(user.text), topic_of(topics[i]),
                     ph_uuid_value(&event->id), ph_uuid_value(&event->submission), ph_text(event->data));
     }
     const uint64_t now_us = ph_trusted_us(db, ph_uuid_unix_us(&event->id));
@@ -43,19 +43,19 @@ int ph_store_submission_expire(struct ph_db *db, uint64_t now_us, struct ph_erro
     return result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", failure.text);
 }
 
-void ph_store_submission_remove_user(struct ph_plan *plan, struct ph_bytes user)
+void ph_store_submission_remove_user(struct ph_plan *plan, struct ph_id user)
 {
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SUBMISSION_DELETE_USER, ph_text(user));
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SUBMISSION_DELETE_USER, ph_text(user.text));
 }
 
-int ph_store_submission_events(struct ph_db *db, struct ph_bytes user, const struct ph_uuid *submission,
+int ph_store_submission_events(struct ph_db *db, struct ph_id user, const struct ph_uuid *submission,
                                const struct ph_uuid *after,
                                bool (*each)(const struct ph_submission_event *event, void *ctx), void *ctx,
                                struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
-    int result = ph_db_query(db, &rows, err, PH_STMT_SUBMISSION_EVENTS, ph_text(user), topic_of(submission),
-                             ph_uuid_value(after));
+    int result = ph_db_query(db, &rows, err, PH_STMT_SUBMISSION_EVENTS, ph_text(user.text),
+                             topic_of(submission), ph_uuid_value(after));
     if (result != PH_OK) {
         return result;
     }
@@ -70,13 +70,13 @@ int ph_store_submission_events(struct ph_db *db, struct ph_bytes user, const str
     return result < 0 ? result : PH_OK;
 }
 
-int ph_store_submission_newest(struct ph_db *db, struct ph_bytes user, const struct ph_uuid *after,
+int ph_store_submission_newest(struct ph_db *db, struct ph_id user, const struct ph_uuid *after,
                                const struct ph_uuid *last, struct ph_uuid out_ids[PH_SUBMISSION_NEWEST_MAX],
                                size_t *out_count, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
     *out_count = 0;
-    int result = ph_db_query(db, &rows, err, PH_STMT_SUBMISSION_NEWEST, ph_text(user), topic_of(NULL),
+    int result = ph_db_query(db, &rows, err, PH_STMT_SUBMISSION_NEWEST, ph_text(user.text), topic_of(NULL),
                              ph_uuid_value(after), ph_uuid_value(last));
     if (result != PH_OK) {
         return result;

@@ -3,12 +3,12 @@
 
 #include "db/statement_ids.h"
 
-int ph_store_usage_of_user(struct ph_db *db, struct ph_bytes user, struct ph_usage *out_usage,
+int ph_store_usage_of_user(struct ph_db *db, struct ph_id user, struct ph_usage *out_usage,
                            struct ph_error *err)
 {
     struct ph_rows *rows;
     *out_usage = (struct ph_usage){0, 0};
-    int result = ph_db_query(db, &rows, err, PH_STMT_USAGE_OF_USER, ph_text(user));
+    int result = ph_db_query(db, &rows, err, PH_STMT_USAGE_OF_USER, ph_text(user.text));
     if (result == PH_OK) {
         result = ph_store_usage_take(rows, out_usage, err);
         ph_rows_end(&rows);

@@ -6,6 +6,7 @@
 #ifndef PH_STORE_USAGE_H
 #define PH_STORE_USAGE_H
 
+#include "base/id.h"
 #include "db/db.h"
 
 struct ph_usage {
@@ -14,7 +15,7 @@ struct ph_usage {
 };
 
 /* Of all mailboxes of USER. Only of a store that is local. */
-int ph_store_usage_of_user(struct ph_db *db, struct ph_bytes user, struct ph_usage *out_usage,
+int ph_store_usage_of_user(struct ph_db *db, struct ph_id user, struct ph_usage *out_usage,
                            struct ph_error *err) PH_MUST_USE;
 
 /* Of one mailbox, for ph_db_query_each; PARAMS lives as long as the read. FLOOR NULL: there are none. */

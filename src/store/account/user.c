@@ -2,6 +2,7 @@
 #include "store/account/user.h"
 
 #include "base/clock.h"
+#include "base/local.h"
 #include "db/statement_ids.h"
 #include "store/account/account_index.h"
 
@@ -11,20 +12,20 @@ static struct ph_bytes column(const struct ph_rows *rows, unsigned at, struct ph
     return ph_row_bytes(rows, at, &value) ? ph_arena_bytes(arena, value) : (struct ph_bytes){0};
 }
 
-struct ph_db_read ph_store_user_read(struct ph_bytes name, struct ph_value params[1])
+struct ph_db_read ph_store_user_read(struct ph_id user, struct ph_value params[1])
 {
-    params[0] = ph_text(name);
+    params[0] = ph_text(user.text);
     return (struct ph_db_read){PH_STMT_USER_GET, 1, params};
 }
 
-int ph_store_user_take(struct ph_rows *rows, struct ph_bytes name, struct ph_arena *arena,
+int ph_store_user_take(struct ph_rows *rows, struct ph_id user, struct ph_arena *arena,
                        struct ph_user_row *out_row, struct ph_error *err)
 {
     int result = ph_rows_next(rows, err);
     if (result == 1) {
         int64_t iterations = 0;
         *out_row = (struct ph_user_row){
-            .name = ph_arena_bytes(arena, name),
+            .id = ph_id_copy(arena, user),
             .password = column(rows, 0, arena),
             .alg = column(rows, 1, arena),
             .scram_salt = column(rows, 2, arena),
@@ -39,40 +40,61 @@ int ph_store_user_take(struct ph_rows *rows, struct ph_bytes name, struct ph_are
         out_row->written_us = ph_row_i64(rows, 6, &written_us) ? (uint64_t)written_us : 0;
         result = PH_OK;
     } else if (result == 0) {
+        const struct ph_bytes name = ph_id_first_address(user.text);
         result =
             ph_fail(err, PH_ENOTFOUND, "user %.*s does not exist", (int)name.len, (const char *)name.ptr);
     }
     return result;
 }
 
-int ph_store_user_get(struct ph_db *db, struct ph_bytes name, struct ph_arena *arena,
+int ph_store_user_get(struct ph_db *db, struct ph_id user, struct ph_arena *arena,
                       struct ph_user_row *out_row, struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result = ph_db_query(db, &rows, err, PH_STMT_USER_GET, ph_text(name));
+    int result = ph_db_query(db, &rows, err, PH_STMT_USER_GET, ph_text(user.text));
     if (result == PH_OK) {
-        result = ph_store_user_take(rows, name, arena, out_row, err);
+        result = ph_store_user_take(rows, user, arena, out_row, err);
         ph_rows_end(&rows);
     }
     return result;
 }
 
-int ph_store_user_check(struct ph_db *db, struct ph_bytes name, struct ph_error *err)
+int ph_store_user_check(struct ph_db *db, struct ph_id user, struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result = ph_db_query(db, &rows, err, PH_STMT_USER_CHECK, ph_text(name));
-    return result == PH_OK ? ph_store_rows_check(&rows, "user", name, err) : result;
+    int result = ph_db_query(db, &rows, err, PH_STMT_USER_CHECK, ph_text(user.text));
+    return result == PH_OK ? ph_store_rows_check(&rows, "user", ph_id_first_address(user.text), err) : result;
 }
 
-struct ph_db_read ph_store_user_check_read(struct ph_bytes name, struct ph_value params[1])
+struct ph_db_read ph_store_user_check_read(struct ph_id user, struct ph_value params[1])
 {
-    params[0] = ph_text(name);
+    params[0] = ph_text(user.text);
     return (struct ph_db_read){PH_STMT_USER_CHECK, 1, params};
+}
+
+static int note_found(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    bool *exist = ctx;
+    const int found = ph_rows_next(rows, err);
+    exist[index] = found == 1;
+    return found < 0 ? found : PH_OK;
+}
+
+int ph_store_users_check(struct ph_db *db, const struct ph_id *users, size_t count, bool *out_exist,
+                         struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_db_read *reads = ph_arena_alloc(&arena, count * sizeof *reads);
+    struct ph_value *params = ph_arena_alloc(&arena, count * sizeof *params);
+    for (size_t i = 0; i < count; i++) {
+        reads[i] = ph_store_user_check_read(users[i], &params[i]);
+    }
+    return ph_db_query_each(db, reads, count, NULL, note_found, out_exist, err);
 }
 
 static struct ph_db_read check_entry(const struct ph_index_entry *entry, struct ph_value *params)
 {
-    return ph_store_user_check_read(entry->name, params);
+    return ph_store_user_check_read(ph_id_stored(entry->name), params);
 }
 
 /* A page that is not full is the last, so entries without a user are made up for. */
@@ -121,11 +143,15 @@ static struct ph_value scram_value(const struct ph_user_row *row, struct ph_byte
 
 void ph_store_user_add(struct ph_plan *plan, const struct ph_user_row *row, struct ph_bytes domain)
 {
-    ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_USER_INSERT, ph_text(row->name),
-                    ph_text(domain), ph_text(row->password), ph_text(row->alg),
-                    scram_value(row, row->scram_salt),
-                    row->has_scram ? ph_i64(row->scram_iterations) : ph_null(),
-                    scram_value(row, row->scram_stored_key), scram_value(row, row->scram_server_key));
+    const struct ph_bytes first = ph_id_first_address(row->id.text);
+    const uint8_t *at = first.len == 0 ? NULL : memrchr(first.ptr, '@', first.len);
+    const struct ph_bytes first_domain =
+        at == NULL ? domain : ph_bytes_from(first, (size_t)(at - first.ptr) + 1);
+    ph_plan_require(
+        plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_USER_INSERT, ph_text(row->id.text), ph_text(first_domain),
+        ph_text(row->password), ph_text(row->alg), scram_value(row, row->scram_salt),
+        row->has_scram ? ph_i64(row->scram_iterations) : ph_null(), scram_value(row, row->scram_stored_key),
+        scram_value(row, row->scram_server_key), ph_text(domain));
 }
 
 /* Sets the password once. With REPLACED, fails with PH_ECONFLICT unless that is the stored hash. */
@@ -133,7 +159,7 @@ static int update_password(struct ph_db *db, const struct ph_user_row *row, cons
                            struct ph_arena *arena, struct ph_error *err)
 {
     const struct ph_value values[] = {
-        ph_text(row->name),
+        ph_text(row->id.text),
         ph_text(row->password),
         ph_text(row->alg),
         scram_value(row, row->scram_salt),
@@ -151,17 +177,17 @@ static int update_password(struct ph_db *db, const struct ph_user_row *row, cons
     if (ph_db_traits(db)->is_local || ph_db_traits(db)->has_conditions) {
         return ph_db_apply(db, &plan, err);
     }
-    /* Without a condition, the write follows a read. A process that froze in between would bring a removed user back. */
+    /* Without a condition, the write follows a read. A process that froze in between would bring back the row of a removed user,
+     * which counts in a keyspace shared with James. */
     enum { VALID_US = 2 * 1000 * 1000 };
     const uint64_t expires_us = ph_real_us(&ph_clock_system) + VALID_US;
     ph_plan_expire(&plan, expires_us);
     const int result = ph_db_apply(db, &plan, err);
     /* A plan also fails if its write was sent in time, but acknowledged late. */
     struct ph_user_row stored;
-    const bool is_applied =
-        result == PH_EUNKNOWN_OUTCOME && ph_real_us(&ph_clock_system) >= expires_us &&
-        ph_store_user_get(db, row->name, arena, &stored, &(struct ph_error){0}) == PH_OK &&
-        ph_bytes_eq(stored.password, row->password);
+    const bool is_applied = result == PH_EUNKNOWN_OUTCOME && ph_real_us(&ph_clock_system) >= expires_us &&
+                            ph_store_user_get(db, row->id, arena, &stored, &(struct ph_error){0}) == PH_OK &&
+                            ph_bytes_eq(stored.password, row->password);
     return is_applied ? PH_OK : result;
 }
 
@@ -177,7 +203,7 @@ int ph_store_user_set_password(struct ph_db *db, const struct ph_user_row *row, 
     }
     for (unsigned i = 0; i < TRIES_MAX; i++) {
         struct ph_user_row stored;
-        int result = ph_store_user_get(db, row->name, arena, &stored, err);
+        int result = ph_store_user_get(db, row->id, arena, &stored, err);
         if (result == PH_OK) {
             result = update_password(db, row, &stored.password, arena, err);
         }
@@ -185,27 +211,26 @@ int ph_store_user_set_password(struct ph_db *db, const struct ph_user_row *row, 
             return result;
         }
     }
-    return ph_fail(err, PH_EBUSY, "the password of %.*s is being changed concurrently: try again",
-                   (int)row->name.len, (const char *)row->name.ptr);
+    return ph_fail(err, PH_EBUSY, "the password is being changed concurrently: try again");
 }
 
 void ph_store_user_renew(struct ph_plan *plan, const struct ph_user_row *row, struct ph_bytes seen,
                          uint64_t seen_us)
 {
-    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_USER_RENEW, ph_text(row->name), ph_text(row->password),
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_USER_RENEW, ph_text(row->id.text), ph_text(row->password),
                 ph_text(row->alg), scram_value(row, row->scram_salt),
                 row->has_scram ? ph_i64(row->scram_iterations) : ph_null(),
                 scram_value(row, row->scram_stored_key), scram_value(row, row->scram_server_key),
                 ph_text(seen), ph_i64((int64_t)seen_us));
 }
 
-void ph_store_user_remove(struct ph_plan *plan, struct ph_bytes name)
+void ph_store_user_remove(struct ph_plan *plan, struct ph_id user)
 {
-    ph_plan_require(plan, PH_ENOTFOUND, PH_STAGE_REMOVE_TRUTH, PH_STMT_USER_DELETE, ph_text(name));
+    ph_plan_require(plan, PH_ENOTFOUND, PH_STAGE_REMOVE_TRUTH, PH_STMT_USER_DELETE, ph_text(user.text));
 }
 
 int ph_store_user_each(struct ph_db *db, struct ph_bytes domain, struct ph_bytes after,
-                       int (*each)(struct ph_bytes name, void *ctx), void *ctx, struct ph_error *err)
+                       int (*each)(struct ph_id user, void *ctx), void *ctx, struct ph_error *err)
 {
     struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
     struct ph_arena arenas[2]; /* of this page, and of the previous one, which holds AFTER */
@@ -217,7 +242,7 @@ int ph_store_user_each(struct ph_db *db, struct ph_bytes domain, struct ph_bytes
         result = ph_store_user_page(db, domain, after, &arenas[turn], &page, err);
         for (size_t i = 0; result == PH_OK && i < page.count; i++) {
             after = page.list[i];
-            result = each(after, ctx);
+            result = each(ph_id_stored(after), ctx);
         }
     }
     ph_arena_fini(&arenas[0]);

@@ -16,9 +16,9 @@ static bool may_lag(struct ph_db *db)
     return !ph_db_traits(db)->is_local && !ph_db_traits(db)->has_conditions;
 }
 
-int ph_store_catch_up_names(struct ph_db *db, struct ph_bytes user, struct ph_error *err)
+int ph_store_catch_up_names(struct ph_db *db, struct ph_id user, struct ph_error *err)
 {
-    const struct ph_value param = ph_text(user);
+    const struct ph_value param = ph_text(user.text);
     const struct ph_db_read read = {PH_STMT_MAILBOX_PATH_CATCH_UP, 1, &param};
     return may_lag(db) ? ph_db_replicate(db, &read, 1, err) : PH_OK;
 }

@@ -9,10 +9,11 @@
 #ifndef PH_STORE_CATCH_UP_H
 #define PH_STORE_CATCH_UP_H
 
+#include "base/id.h"
 #include "store/message/imap_uid.h"
 
 /* The names of all mailboxes of USER. */
-int ph_store_catch_up_names(struct ph_db *db, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+int ph_store_catch_up_names(struct ph_db *db, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 /* The rows that MAILBOX has of these messages; only for those that are missing here are the others asked. */
 int ph_store_catch_up_messages(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
                                size_t count, struct ph_error *err) PH_MUST_USE;

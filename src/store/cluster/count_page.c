@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "db/statement_ids.h"
 
-struct ph_uuid ph_store_count_account(struct ph_bytes user)
+struct ph_uuid ph_store_count_account(struct ph_id user)
 {
-    return ph_uuid_from_name(PH_BYTES("counts"), user, PH_BYTES(""));
+    return ph_uuid_from_name(PH_BYTES("counts"), user.text, PH_BYTES(""));
 }
 
 struct getting {

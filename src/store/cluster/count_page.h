@@ -6,12 +6,13 @@
 #ifndef PH_STORE_COUNT_PAGE_H
 #define PH_STORE_COUNT_PAGE_H
 
+#include "base/id.h"
 #include "db/db.h"
 
 enum { PH_COUNT_PAGE_TTL_DAYS = 45 };
 
 /* Returns the partition key of USER. */
-struct ph_uuid ph_store_count_account(struct ph_bytes user);
+struct ph_uuid ph_store_count_account(struct ph_id user);
 
 /* Reads COUNT pages in parallel and calls EACH for each in order. DATA is empty if the page is missing, and lives during the
  * call. The first result of EACH that is not PH_OK ends the read and is returned. */

@@ -67,7 +67,7 @@ void ph_store_deletion_put(struct ph_plan *plan, const struct ph_deletion *delet
 {
     ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_DELETION_PUT, ph_uuid_value(&deletion->mailbox),
                 ph_uuid_value(&deletion->id), ph_i64(deletion->state), ph_i64((int64_t)deletion->count),
-                ph_text(deletion->owner), ph_text(deletion->name), ph_blob(deletion->items),
+                ph_text(deletion->owner.text), ph_text(deletion->name), ph_blob(deletion->items),
                 ph_i64((int64_t)(ph_uuid_unix_us(&deletion->id) + deletion->state)),
                 ph_i64(deletion->state == PH_DELETION_DONE ? DONE_TTL_SECONDS : 0));
 }
@@ -110,13 +110,13 @@ static int take_records(struct ph_rows *rows, bool is_walk, struct ph_deletions 
     int result;
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_deletion one = {0};
-        struct ph_bytes *const columns[] = {&one.owner, &one.name, &one.items};
+        struct ph_bytes *const columns[] = {&one.owner.text, &one.name, &one.items};
         int64_t state = -1;
         int64_t count = 0;
         bool is_valid = ph_row_uuid(rows, 0, &one.mailbox) && ph_row_uuid(rows, 1, &one.id) &&
                         ph_row_i64(rows, 2, &state) && ph_row_i64(rows, 3, &count);
         if (is_valid && !is_walk && !ph_row_bytes(rows, 6, &one.items) &&
-            !ph_row_bytes(rows, 4, &one.owner)) {
+            !ph_row_bytes(rows, 4, &one.owner.text)) {
             continue; /* it has not arrived: a read repair by the walk has copied only the columns that it reads */
         }
         for (unsigned i = 0; !is_walk && i < 3; i++) {

@@ -12,6 +12,7 @@
 #define PH_STORE_CLUSTER_DELETION_H
 
 #include "base/array.h"
+#include "base/id.h"
 #include "store/message/row.h"
 
 /* Stored, and also read by db/cassandra/profile.c. A record only moves forward. */
@@ -31,7 +32,7 @@ struct ph_deletion {
     struct ph_uuid id; /* its time is that of the deletion */
     enum ph_deletion_state state;
     size_t count;
-    struct ph_bytes owner; /* the mailbox's owner and name at that time */
+    struct ph_id owner; /* the mailbox's owner and name at that time */
     struct ph_bytes name;
     struct ph_bytes items; /* see ph_deletion_encode */
 };

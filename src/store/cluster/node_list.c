@@ -62,25 +62,25 @@ int ph_store_node_put(struct ph_db *db, const struct ph_node_row *row, unsigned 
     return ph_db_apply(db, &plan, err);
 }
 
-int ph_store_push_notice_put(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes user,
+int ph_store_push_notice_put(struct ph_db *db, const struct ph_uuid *id, struct ph_id user,
                              struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
-    ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_PUSH_NOTICE_PUT, ph_uuid_value(id), ph_text(user),
+    ph_plan_add(&plan, PH_STAGE_TRUTH, PH_STMT_PUSH_NOTICE_PUT, ph_uuid_value(id), ph_text(user.text),
                 ph_i64(PH_PUSH_NOTICE_SECONDS));
     return ph_db_apply(db, &plan, err);
 }
 
-int ph_store_push_notice_list(struct ph_db *db, int (*each)(struct ph_bytes user, void *ctx), void *ctx,
+int ph_store_push_notice_list(struct ph_db *db, int (*each)(struct ph_id user, void *ctx), void *ctx,
                               struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
     int result = ph_db_query_values(db, PH_STMT_PUSH_NOTICE_LIST, NULL, 0, &rows, err);
     while (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
-        struct ph_bytes user;
-        result = ph_row_bytes(rows, 0, &user) ? each(user, ctx) : PH_OK;
+        struct ph_id user;
+        result = ph_row_bytes(rows, 0, &user.text) ? each(user, ctx) : PH_OK;
     }
     if (rows != NULL) {
         ph_rows_end(&rows);

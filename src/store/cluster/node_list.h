@@ -13,6 +13,7 @@
 #define PH_STORE_NODE_LIST_H
 
 #include "base/array.h"
+#include "base/id.h"
 #include "db/db.h"
 
 enum {
@@ -42,10 +43,10 @@ int ph_store_node_put(struct ph_db *db, const struct ph_node_row *row, unsigned 
                       struct ph_error *err) PH_MUST_USE;
 
 /* Records for PH_PUSH_NOTICE_SECONDS that the push subscriptions of USER have changed. ID is a new TimeUUID. */
-int ph_store_push_notice_put(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes user,
+int ph_store_push_notice_put(struct ph_db *db, const struct ph_uuid *id, struct ph_id user,
                              struct ph_error *err) PH_MUST_USE;
 /* Calls EACH for every such record, until it returns something other than 0. */
-int ph_store_push_notice_list(struct ph_db *db, int (*each)(struct ph_bytes user, void *ctx), void *ctx,
+int ph_store_push_notice_list(struct ph_db *db, int (*each)(struct ph_id user, void *ctx), void *ctx,
                               struct ph_error *err) PH_MUST_USE;
 
 #endif

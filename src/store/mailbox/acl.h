@@ -3,7 +3,7 @@
  * aclv2: mailbox / identifier -> rights. Who was given what, the source of truth. And UserMailboxACL, its projection:
  * identifier / mailbox, by which a user finds what is shared with him.
  *
- * An identifier is a user's canonical name, "group=ADDRESS", "anyone", or one of them behind "-": rights that are taken away.
+ * An identifier is a user's id, "group=" and a group's id, "anyone", or one of them behind "-": rights that are taken away.
  * In rows of James also "$group" and names of its own. Rights are letters in any order; spaces between them are ignored.
  */
 #ifndef PH_STORE_ACL_H

@@ -41,9 +41,6 @@ struct ph_annotation_range {
     struct ph_uuid id;
     struct ph_bytes prefix;
 };
-/* Copies the annotations of FROM to TO, replacing the prefix, and then removes them. Marks keep their expiry. */
-int ph_store_annotation_move(struct ph_db *db, const struct ph_clock *clock, struct ph_annotation_range from,
-                             struct ph_annotation_range to, struct ph_error *err) PH_MUST_USE;
 /* Removes the annotations of RANGE. */
 int ph_store_annotation_clear(struct ph_db *db, struct ph_annotation_range range,
                               struct ph_error *err) PH_MUST_USE;

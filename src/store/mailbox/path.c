@@ -7,7 +7,7 @@
 
 struct ph_db_read ph_store_mailbox_read(const struct ph_mailbox_row *row, struct ph_value params[2])
 {
-    params[0] = ph_text(row->user);
+    params[0] = ph_text(row->user.text);
     params[1] = ph_text(row->name);
     return (struct ph_db_read){PH_STMT_MAILBOX_PATH_GET, 2, params};
 }
@@ -22,8 +22,8 @@ int ph_store_mailbox_take(struct ph_rows *rows, struct ph_mailbox_row *row, stru
         row->uid_validity = (uint32_t)uid_validity;
         result = is_whole ? PH_OK : ph_fail(err, PH_ECORRUPT, "mailboxPathV3: a row has no mailboxId");
     } else if (result == 0) {
-        result = ph_fail(err, PH_ENOTFOUND, "mailbox %.*s of %.*s does not exist", (int)row->name.len,
-                         (const char *)row->name.ptr, (int)row->user.len, (const char *)row->user.ptr);
+        result = ph_fail(err, PH_ENOTFOUND, "mailbox %.*s does not exist", (int)row->name.len,
+                         (const char *)row->name.ptr);
     }
     return result;
 }
@@ -32,7 +32,7 @@ int ph_store_mailbox_get(struct ph_db *db, struct ph_mailbox_row *row, struct ph
 {
     struct ph_rows *rows;
     int result =
-        ph_db_query(db, &rows, err, PH_STMT_MAILBOX_PATH_GET, ph_text(row->user), ph_text(row->name));
+        ph_db_query(db, &rows, err, PH_STMT_MAILBOX_PATH_GET, ph_text(row->user.text), ph_text(row->name));
     if (result == PH_OK) {
         result = ph_store_mailbox_take(rows, row, err);
         ph_rows_end(&rows);
@@ -55,11 +55,11 @@ int ph_store_mailbox_by_id_take(struct ph_rows *rows, struct ph_arena *arena, st
         return result == 0 ? ph_fail(err, PH_ENOTFOUND, "no mailbox has this id") : result;
     }
     /* What a late change left of a row has no name. */
-    if (!ph_row_bytes(rows, 0, &row->user) || !ph_row_bytes(rows, 1, &row->name)) {
+    if (!ph_row_bytes(rows, 0, &row->user.text) || !ph_row_bytes(rows, 1, &row->name)) {
         return ph_fail(err, PH_ENOTFOUND, "mailbox: a row has no name");
     }
     (void)ph_row_i64(rows, 2, &uid_validity);
-    row->user = ph_arena_bytes(arena, row->user);
+    row->user = ph_id_copy(arena, row->user);
     row->name = ph_arena_bytes(arena, row->name);
     row->uid_validity = (uint32_t)uid_validity;
     return PH_OK;
@@ -87,7 +87,7 @@ int ph_store_mailbox_get_by_id(struct ph_db *db, struct ph_arena *arena, struct 
     return ph_store_mailbox_get_dated(db, arena, row, NULL, err);
 }
 
-int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_bytes user,
+int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_id user,
                                int (*each)(const struct ph_mailbox_row *row, void *ctx), void *ctx,
                                struct ph_error *err)
 {
@@ -108,12 +108,12 @@ int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_bytes user,
     return result;
 }
 
-int ph_store_mailbox_list(struct ph_db *db, struct ph_bytes user,
+int ph_store_mailbox_list(struct ph_db *db, struct ph_id user,
                           int (*each)(const struct ph_mailbox_row *row, void *ctx), void *ctx,
                           struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result = ph_db_query(db, &rows, err, PH_STMT_MAILBOX_PATH_LIST, ph_text(user));
+    int result = ph_db_query(db, &rows, err, PH_STMT_MAILBOX_PATH_LIST, ph_text(user.text));
     if (result != PH_OK) {
         return result;
     }
@@ -139,7 +139,7 @@ static int walk(struct ph_db *db, ph_stmt_id stmt, int64_t after, ph_mailbox_wal
         (void)ph_row_i64(rows, 5, &uid_validity);
         row.uid_validity = (uint32_t)uid_validity;
         if (!ph_row_bytes(rows, 1, &namespace) || !ph_bytes_eq(namespace, PH_BYTES("#private")) ||
-            !ph_row_bytes(rows, 2, &row.user) || !ph_row_bytes(rows, 3, &row.name) ||
+            !ph_row_bytes(rows, 2, &row.user.text) || !ph_row_bytes(rows, 3, &row.name) ||
             !ph_row_uuid(rows, 4, &row.id)) {
             continue; /* not one of ours, or what a late change left of one */
         }
@@ -171,7 +171,7 @@ static struct ph_bytes key_of(const struct ph_mailbox_row *row)
 static bool is_planned(const struct ph_plan *plan, ph_stmt_id path, const struct ph_mailbox_row *row)
 {
     const struct ph_plan_entry *entry = ph_plan_note_get(plan, ph_stmt_info(path), key_of(row));
-    return entry != NULL && ph_bytes_eq(entry->params[0].bytes, row->user) &&
+    return entry != NULL && ph_bytes_eq(entry->params[0].bytes, row->user.text) &&
            ph_bytes_eq(entry->params[1].bytes, row->name);
 }
 
@@ -184,7 +184,7 @@ static void add(struct ph_plan *plan, ph_stmt_id path, const struct ph_mailbox_r
         return;
     }
     struct ph_plan_entry *entry =
-        ph_plan_require(plan, if_exists, PH_STAGE_TRUTH, path, ph_text(row->user), ph_text(row->name),
+        ph_plan_require(plan, if_exists, PH_STAGE_TRUTH, path, ph_text(row->user.text), ph_text(row->name),
                         ph_uuid_value(&row->id), ph_i64(row->uid_validity));
     ph_plan_note_set(plan, ph_stmt_info(path), key_of(row), entry);
     if (written_us == 0) {
@@ -203,21 +203,23 @@ void ph_store_mailbox_create(struct ph_plan *plan, const struct ph_mailbox_row *
 
 void ph_store_mailbox_add_name(struct ph_plan *plan, const struct ph_mailbox_row *row)
 {
-    ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_PROJECTION, PH_STMT_MAILBOX_PATH_INSERT, ph_text(row->user),
-                    ph_text(row->name), ph_uuid_value(&row->id), ph_i64(row->uid_validity));
+    ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_PROJECTION, PH_STMT_MAILBOX_PATH_INSERT,
+                    ph_text(row->user.text), ph_text(row->name), ph_uuid_value(&row->id),
+                    ph_i64(row->uid_validity));
 }
 
 void ph_store_mailbox_set_by_id_at(struct ph_plan *plan, const struct ph_mailbox_row *row,
                                    uint64_t written_us)
 {
-    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_MAILBOX_INSERT_AT, ph_uuid_value(&row->id), ph_text(row->user),
-                ph_text(row->name), ph_i64(row->uid_validity), ph_i64((int64_t)written_us));
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_MAILBOX_INSERT_AT, ph_uuid_value(&row->id),
+                ph_text(row->user.text), ph_text(row->name), ph_i64(row->uid_validity),
+                ph_i64((int64_t)written_us));
 }
 
 void ph_store_mailbox_set_by_id(struct ph_plan *plan, const struct ph_mailbox_row *row)
 {
     ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_MAILBOX_INSERT, ph_uuid_value(&row->id),
-                ph_text(row->user), ph_text(row->name), ph_i64(row->uid_validity));
+                ph_text(row->user.text), ph_text(row->name), ph_i64(row->uid_validity));
 }
 
 void ph_store_mailbox_add(struct ph_plan *plan, const struct ph_mailbox_row *row, int if_exists)
@@ -233,7 +235,7 @@ void ph_store_mailbox_keep(struct ph_plan *plan, const struct ph_mailbox_row *ro
 void ph_store_mailbox_set_uid_validity(struct ph_plan *plan, const struct ph_mailbox_row *row)
 {
     ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_MAILBOX_PATH_SET_UIDVALIDITY,
-                    ph_text(row->user), ph_text(row->name), ph_i64(row->uid_validity),
+                    ph_text(row->user.text), ph_text(row->name), ph_i64(row->uid_validity),
                     ph_uuid_value(&row->id));
     ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_MAILBOX_SET_UIDVALIDITY, ph_uuid_value(&row->id),
                 ph_i64(row->uid_validity));
@@ -246,7 +248,7 @@ void ph_store_mailbox_remove_by_id(struct ph_plan *plan, const struct ph_uuid *i
 
 void ph_store_mailbox_remove_name(struct ph_plan *plan, const struct ph_mailbox_row *row)
 {
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_MAILBOX_PATH_DELETE, ph_text(row->user),
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_MAILBOX_PATH_DELETE, ph_text(row->user.text),
                 ph_text(row->name));
 }
 
@@ -259,12 +261,12 @@ void ph_store_mailbox_remove(struct ph_plan *plan, const struct ph_mailbox_row *
 void ph_store_mailbox_require_empty(struct ph_plan *plan, const struct ph_mailbox_row *row)
 {
     ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_MAILBOX_PATH_REQUIRE_EMPTY,
-                    ph_text(row->user), ph_text(row->name), ph_uuid_value(&row->id));
+                    ph_text(row->user.text), ph_text(row->name), ph_uuid_value(&row->id));
 }
 
 void ph_store_mailbox_require(struct ph_plan *plan, const struct ph_mailbox_row *row)
 {
-    ph_plan_require(plan, PH_EBUSY, PH_STAGE_TRUTH, PH_STMT_MAILBOX_PATH_REQUIRE, ph_text(row->user),
+    ph_plan_require(plan, PH_EBUSY, PH_STAGE_TRUTH, PH_STMT_MAILBOX_PATH_REQUIRE, ph_text(row->user.text),
                     ph_text(row->name), ph_uuid_value(&row->id));
 }
 
@@ -272,12 +274,12 @@ void ph_store_mailbox_rename(struct ph_plan *plan, const struct ph_mailbox_row *
                              const struct ph_mailbox_row *new, bool is_own_row_first)
 {
     ph_plan_require(plan, PH_ECONFLICT, is_own_row_first ? PH_STAGE_PROJECTION : PH_STAGE_TRUTH,
-                    PH_STMT_MAILBOX_PATH_INSERT, ph_text(new->user), ph_text(new->name),
+                    PH_STMT_MAILBOX_PATH_INSERT, ph_text(new->user.text), ph_text(new->name),
                     ph_uuid_value(&new->id), ph_i64(new->uid_validity));
     ph_plan_add(plan, is_own_row_first ? PH_STAGE_TRUTH : PH_STAGE_PROJECTION, PH_STMT_MAILBOX_RENAME,
                 ph_uuid_value(&new->id), ph_text(new->name))
         ->goes_first = is_own_row_first;
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_MAILBOX_PATH_DELETE, ph_text(old->user),
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_MAILBOX_PATH_DELETE, ph_text(old->user.text),
                 ph_text(old->name));
 }
 
@@ -303,9 +305,10 @@ int ph_store_mailbox_id_is_of_another(struct ph_db *db, const struct ph_mailbox_
 void ph_store_mailbox_set_owner(struct ph_plan *plan, const struct ph_mailbox_row *row, bool adds_path)
 {
     if (adds_path) {
-        ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_MAILBOX_PATH_INSERT, ph_text(row->user),
-                        ph_text(row->name), ph_uuid_value(&row->id), ph_i64(row->uid_validity));
+        ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_MAILBOX_PATH_INSERT,
+                        ph_text(row->user.text), ph_text(row->name), ph_uuid_value(&row->id),
+                        ph_i64(row->uid_validity));
     }
     ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_ACCOUNT_MOVE_MAILBOX, ph_uuid_value(&row->id),
-                ph_text(row->user), ph_text(row->name), ph_i64(row->uid_validity));
+                ph_text(row->user.text), ph_text(row->name), ph_i64(row->uid_validity));
 }

@@ -6,11 +6,12 @@
 #ifndef PH_STORE_MAILBOX_PATH_H
 #define PH_STORE_MAILBOX_PATH_H
 
+#include "base/id.h"
 #include "db/db.h"
 
 struct ph_mailbox_row {
     struct ph_uuid id;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name;
     uint32_t uid_validity;
 };
@@ -24,11 +25,11 @@ int ph_store_mailbox_take(struct ph_rows *rows, struct ph_mailbox_row *row, stru
 
 /* Every mailbox of USER by name; EACH's first result that is not 0 ends it and is returned. The row's views live
  * during the call. */
-int ph_store_mailbox_list(struct ph_db *db, struct ph_bytes user,
+int ph_store_mailbox_list(struct ph_db *db, struct ph_id user,
                           int (*each)(const struct ph_mailbox_row *row, void *ctx), void *ctx,
                           struct ph_error *err) PH_MUST_USE;
 /* The same of ROWS that MAILBOX_PATH_LIST gave for USER. */
-int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_bytes user,
+int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_id user,
                                int (*each)(const struct ph_mailbox_row *row, void *ctx), void *ctx,
                                struct ph_error *err) PH_MUST_USE;
 

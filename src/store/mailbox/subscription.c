@@ -20,11 +20,11 @@ int ph_store_subscription_take(struct ph_rows *rows, int (*each)(struct ph_bytes
     return result;
 }
 
-int ph_store_subscription_list(struct ph_db *db, struct ph_bytes user,
+int ph_store_subscription_list(struct ph_db *db, struct ph_id user,
                                int (*each)(struct ph_bytes name, void *ctx), void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result = ph_db_query(db, &rows, err, PH_STMT_SUBSCRIPTION_LIST, ph_text(user));
+    int result = ph_db_query(db, &rows, err, PH_STMT_SUBSCRIPTION_LIST, ph_text(user.text));
     if (result != PH_OK) {
         return result;
     }
@@ -33,17 +33,17 @@ int ph_store_subscription_list(struct ph_db *db, struct ph_bytes user,
     return result;
 }
 
-void ph_store_subscription_add(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes name)
+void ph_store_subscription_add(struct ph_plan *plan, struct ph_id user, struct ph_bytes name)
 {
-    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_SUBSCRIPTION_INSERT, ph_text(user), ph_text(name));
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_SUBSCRIPTION_INSERT, ph_text(user.text), ph_text(name));
 }
 
-void ph_store_subscription_remove(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes name)
+void ph_store_subscription_remove(struct ph_plan *plan, struct ph_id user, struct ph_bytes name)
 {
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SUBSCRIPTION_DELETE, ph_text(user), ph_text(name));
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SUBSCRIPTION_DELETE, ph_text(user.text), ph_text(name));
 }
 
-void ph_store_subscription_remove_user(struct ph_plan *plan, struct ph_bytes user)
+void ph_store_subscription_remove_user(struct ph_plan *plan, struct ph_id user)
 {
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SUBSCRIPTION_DELETE_USER, ph_text(user));
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SUBSCRIPTION_DELETE_USER, ph_text(user.text));
 }

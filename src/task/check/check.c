@@ -57,10 +57,10 @@ static void find_owner(struct ph_check *check, const struct ph_uuid *id, struct 
         PH_OK) {
         return;
     }
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name;
-    if (ph_rows_next(rows, NULL) == 1 && ph_row_bytes(rows, 0, &user) && ph_row_bytes(rows, 1, &name)) {
-        finding->user = ph_arena_bytes(arena, user);
+    if (ph_rows_next(rows, NULL) == 1 && ph_row_bytes(rows, 0, &user.text) && ph_row_bytes(rows, 1, &name)) {
+        finding->user = ph_id_copy(arena, user);
         finding->name = ph_arena_bytes(arena, name);
     }
     ph_rows_end(&rows);
@@ -71,7 +71,7 @@ int ph_check_report(struct ph_check *check, const struct ph_check_finding *findi
     struct ph_check_finding whole = *finding;
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    if (whole.mailbox != NULL && whole.user.len == 0) {
+    if (whole.mailbox != NULL && !ph_id_is_set(whole.user)) {
         find_owner(check, whole.mailbox, &arena, &whole);
     }
     if (whole.kind == PH_CHECK_DATABASE) {

@@ -24,6 +24,7 @@
 #ifndef PH_TASK_CHECK_H
 #define PH_TASK_CHECK_H
 
+#include "base/id.h"
 #include "blob/segment/store.h"
 
 /* X(NAME, "name", "what is wrong", "what --repair does about it") */
@@ -111,8 +112,8 @@ struct ph_check_finding {
     const struct ph_uuid *mailbox; /* NULL: says nothing of one; so for the others */
     const struct ph_uuid *message;
     const struct ph_uuid *content;
-    uint32_t segment;     /* 0: none */
-    struct ph_bytes user; /* whose mailbox it is, and its name; empty where unknown */
+    uint32_t segment;  /* 0: none */
+    struct ph_id user; /* whose mailbox it is, and its name; empty where unknown */
     struct ph_bytes name;
     const char *text; /* more about it; may be empty */
 };

@@ -6,9 +6,7 @@
 #include "account/account_state.h"
 #include "base/arena.h"
 #include "mailbox/email/email_index.h"
-#include "mailbox/hidden.h"
 #include "mailbox/tree/catalog.h"
-#include "mailbox/user/move.h"
 #include "store/cluster/catch_up.h"
 #include "store/mailbox/path.h"
 #include "store/message/id.h"
@@ -73,7 +71,7 @@ static int judge_name(struct fix *fix, const struct ph_mailbox_row *row, struct 
         *err = absent;
         return result;
     }
-    if (ph_bytes_eq(by_id.user, row->user) && ph_bytes_eq(by_id.name, row->name)) {
+    if (ph_id_eq(by_id.user, row->user) && ph_bytes_eq(by_id.name, row->name)) {
         return PH_OK;
     }
     result = is_named(fix, &by_id, &is_there, err);
@@ -108,17 +106,6 @@ static int has_messages(struct fix *fix, const struct ph_uuid *mailbox, bool *ou
     return result;
 }
 
-static int find_owner(struct fix *fix, const struct ph_uuid *id, struct ph_arena *arena,
-                      struct ph_catalog_owner *out_owner, struct ph_error *err)
-{
-    struct ph_mailbox_row own = {.id = *id};
-    uint64_t written_us = 0;
-    const int result = ph_store_mailbox_get_dated(fix->run.options->db, arena, &own, &written_us, err);
-    return result == PH_OK
-               ? ph_catalog_find_owner(fix->run.options->mailboxes, &own, written_us, arena, out_owner, err)
-               : result;
-}
-
 /* ROW is a mailbox as its id has it. One that another name leads to is judged by that name. */
 static int judge_mailbox(struct fix *fix, const struct ph_mailbox_row *row, struct ph_arena *arena,
                          enum ph_fix_mailboxes_kind *out_kind, struct ph_error *err)
@@ -143,15 +130,15 @@ static int judge_mailbox(struct fix *fix, const struct ph_mailbox_row *row, stru
         return result;
     }
     struct ph_catalog_owner owner;
-    result = find_owner(fix, &row->id, arena, &owner, err);
+    result = ph_catalog_find_owner(fix->run.options->mailboxes, &now, &owner, err);
     result = result == PH_OK ? has_messages(fix, &row->id, &has_any, err) : result;
-    if (result != PH_OK || (owner.is_closed && owner.user.len > 0)) {
+    if (result != PH_OK || (owner.is_closed && !owner.is_removed)) {
         return result == PH_ENOTFOUND ? PH_OK
                                       : result; /* a deletion is in progress, or a listing completes it */
     }
-    *out_kind = has_any && owner.user.len == 0                       ? PH_FIX_MAILBOXES_ORPHAN
-                : has_any || (owner.is_listed && owner.user.len > 0) ? PH_FIX_MAILBOXES_NAMELESS
-                                                                     : PH_FIX_MAILBOXES_GHOST;
+    *out_kind = has_any && owner.is_removed                         ? PH_FIX_MAILBOXES_ORPHAN
+                : has_any || (owner.is_listed && !owner.is_removed) ? PH_FIX_MAILBOXES_NAMELESS
+                                                                    : PH_FIX_MAILBOXES_GHOST;
     return PH_OK;
 }
 
@@ -193,10 +180,8 @@ static int settle_one(struct fix *fix, const struct ph_mailbox_row *row, struct 
     result = result == PH_OK ? ph_store_catch_up_names(fix->run.options->db, row->user, err) : result;
     struct ph_account_states *states = ph_mailboxes_account_states(fix->run.options->mailboxes);
     result = result == PH_OK && states != NULL ? ph_account_states_confirm(states, err) : result;
-    const bool is_moving =
-        states != NULL && ph_account_check_not_moving(states, ph_hidden_account(row->user), NULL) != PH_OK;
     const bool was_everywhere = ph_db_set_everywhere(true);
-    result = result == PH_OK && !is_moving ? judge(fix, row, &arena, &kind, err) : result;
+    result = result == PH_OK ? judge(fix, row, &arena, &kind, err) : result;
     (void)ph_db_set_everywhere(was_everywhere);
     const enum ph_fix_mailboxes_kind first = kind;
     for (unsigned i = 0;
@@ -259,7 +244,7 @@ static int each_row(const struct ph_mailbox_row *row, int64_t token, void *ctx, 
     ph_arena_fini(&arena);
     if (result == PH_OK && kind != PH_FIX_MAILBOXES_NONE) {
         struct ph_mailbox_row suspect = *row;
-        suspect.user = ph_arena_bytes(&fix->arena, row->user);
+        suspect.user = ph_id_copy(&fix->arena, row->user);
         suspect.name = ph_arena_bytes(&fix->arena, row->name);
         result = ph_repair_suspect(&fix->run, &suspect, err);
     }

@@ -20,11 +20,11 @@ struct state {
 };
 
 struct suspect {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_james_usage_drift drift;
 };
 
-static int report(struct ph_repair_run *run, unsigned kind, struct ph_bytes user, bool is_repaired,
+static int report(struct ph_repair_run *run, unsigned kind, struct ph_id user, bool is_repaired,
                   struct ph_error *err)
 {
     const struct ph_repair_finding finding = {
@@ -77,14 +77,14 @@ static int verify(struct ph_repair_run *run, void *list, size_t count, struct ph
 
 /* ---- The scan ---- */
 
-static int check_user(struct state *state, struct ph_bytes user, struct ph_error *err)
+static int check_user(struct state *state, struct ph_id user, struct ph_error *err)
 {
     struct ph_repair_run *run = &state->run;
     struct ph_mailboxes *mailboxes = run->options->mailboxes;
     struct suspect suspect = {0};
     int result = ph_james_usage_compare(mailboxes, user, &suspect.drift, err);
     if (result == PH_OK && ph_james_usage_has_drift(&suspect.drift)) {
-        suspect.user = ph_arena_bytes(&state->names, user);
+        suspect.user = ph_id_copy(&state->names, user);
         result = ph_repair_suspect(run, &suspect, err);
     }
     run->counts->rows[USER_ROWS]++;
@@ -106,7 +106,7 @@ static int scan_users(struct state *state, struct ph_error *err)
                                     err);
         for (size_t i = 0; result == PH_OK && i < page.count; i++) {
             after = page.list[i];
-            result = check_user(state, after, err);
+            result = check_user(state, ph_id_stored(after), err);
         }
     }
     ph_arena_fini(&arenas[0]);

@@ -46,7 +46,7 @@ struct ph_repair_kind {
 struct ph_repair_finding {
     unsigned kind; /* index into the repair's kinds */
     bool is_repaired;
-    struct ph_bytes user; /* user and name are valid only during the callback */
+    struct ph_id user; /* user and name are valid only during the callback */
     struct ph_bytes name;
     struct ph_uuid mailbox;
     struct ph_uuid message;

@@ -170,26 +170,6 @@ static void judge_folder(const struct sim_client *client, const struct sim_folde
     }
 }
 
-/* A rename of the user renames each mailbox, so it competes with a rename of the folder NAME on another server. */
-static bool has_rival_rename(const char *name, sim_set person)
-{
-    const struct sim_event *event;
-    const struct sim_event *other;
-    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
-        const bool is_rename =
-            event->kind == SIM_FOLDER_RENAME && (event->people & person) != 0 &&
-            (strcmp(event->folder, name) == 0 || (event->target != NULL && strcmp(event->target, name) == 0));
-        for (size_t k = 0; is_rename && (other = sim_event_at(k)) != NULL && other->start <= event->end;
-             k++) {
-            if (sim_starts(other->text, "user rename") && (other->people & person) != 0 &&
-                other->server != event->server && other->end >= event->start) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 /* A filing script creates Lists whenever mail comes. */
 static void judge_folder_names(const struct sim_client *client)
 {
@@ -206,7 +186,7 @@ static void judge_folder_names(const struct sim_client *client)
         }
         const bool exists = sim_client_folder(client, name) != NULL;
         if ((sim_values(SIM_FOLDER, name, person, client->login) & (exists ? SIM_ON : SIM_OFF)) == 0 &&
-            !(exists && has_filed && strcmp(name, "Lists") == 0) && !has_rival_rename(name, person)) {
+            !(exists && has_filed && strcmp(name, "Lists") == 0)) {
             const bool is_heir = exists && client->login->source->adds_person; /* the audit has added them */
             sim_violation(is_heir  ? "folder-inherited"
                           : exists ? "unexpected-folder"

@@ -84,13 +84,13 @@ WRAP(bool, ph_http_is_gone, const struct ph_http_request *request)
     return false;
 }
 
-WRAP(void, ph_http_is_of, const struct ph_http_request *request, struct ph_bytes user)
+WRAP(void, ph_http_is_of, const struct ph_http_request *request, struct ph_id user)
 {
     (void)request;
     (void)user;
 }
 
-WRAP(bool, ph_http_admit_user, const struct ph_http_request *request, struct ph_bytes user)
+WRAP(bool, ph_http_admit_user, const struct ph_http_request *request, struct ph_id user)
 {
     __wrap_ph_http_is_of(request, user);
     return true;

@@ -4,6 +4,7 @@
  * needs several answers, and a state that has lasted through all of them.
  */
 #include "account/account_state.h"
+#include "account/ids.h"
 #include "base/json.h"
 #include "base/problems.h"
 #include "simulation/kernel/kernel-private.h"
@@ -114,15 +115,16 @@ static struct note *note_of(enum ph_account_state state, struct ph_bytes name)
 WRAP(int, ph_account_state_set, struct ph_account_states *states, enum ph_account_state state,
      struct ph_bytes name, struct ph_bytes value, struct ph_error *err)
 {
-    if (state != PH_ACCOUNT_MOVING_TO && state != PH_ACCOUNT_REMOVING && state != PH_ACCOUNT_ACCESS_LEFT) {
+    if (state != PH_ACCOUNT_REMOVING && state != PH_ACCOUNT_ACCESS_LEFT) {
         return REAL(ph_account_state_set)(states, state, name, value, err);
     }
     struct note *note = note_of(state, name);
     note->may_be_gone |= value.len == 0;
-    const char *command = state == PH_ACCOUNT_ACCESS_LEFT
-                              ? sim_printf("posthouse user %.*s ", (int)value.len, (const char *)value.ptr)
-                              : sim_printf("posthouse user %s %s",
-                                           state == PH_ACCOUNT_REMOVING ? "remove" : "rename", note->name);
+    const char *command =
+        state == PH_ACCOUNT_ACCESS_LEFT
+            ? sim_printf("posthouse user %.*s ", (int)value.len, (const char *)value.ptr)
+            : sim_printf("posthouse user remove %s",
+                         ph_arena_strdup(sim_arena(), ph_id_address(states, ph_id_stored(name))));
     note->may_be_gone |= note->command != NULL && strcmp(note->command, command) != 0;
     note->command = command;
     const int result = REAL(ph_account_state_set)(states, state, name, value, err);
@@ -130,7 +132,7 @@ WRAP(int, ph_account_state_set, struct ph_account_states *states, enum ph_accoun
     return result;
 }
 
-/* The note of a lockdown belongs to an account key, which loses its name in a removal or a rename. */
+/* The note of a lockdown ends with the removal of its account. */
 static bool note_lasts(const struct expectation *expectation)
 {
     const struct note *note = expectation->ctx;

@@ -8,6 +8,7 @@
 #include "account/mapping/groups.h"
 #include "account/mapping/references.h"
 #include "admin/account/rule_cleanup.h"
+#include "admin/account/withdrawn.h"
 #include "admin/core/redaction.h"
 #include "admin/core/rights.h"
 #include "admin/operations/accounts/rename_changes.h"
@@ -34,23 +35,26 @@ static const char *noun_of(const struct ph_access_item *item)
 }
 
 /* Reports whether ITEM, which was read for USER, opens the account or gets its mail now. */
-static bool is_in_effect(struct ph_operation *op, struct ph_bytes user, const struct ph_access_item *item)
+static bool is_in_effect(struct ph_operation *op, struct ph_id user, const struct ph_access_item *item)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     const struct ph_bytes party = ph_bytes_str(item->party);
+    const struct ph_bytes address = ph_op_address(op, user);
     if ((item->effect & (PH_GRANTS | PH_IS_INDIRECT)) != PH_GRANTS || item->of == NULL) {
         return false;
     }
     switch (item->kind->id) {
     case PH_RECORD_USER: return item->detail != NULL;
     case PH_RULE_SETTING:
-        return ph_bytes_eq(ph_policy_journal(accounts, item->author, user, user, &op->arena), item->value);
-    case PH_RULE_DEPUTY: return ph_deputation_find(ph_deputies_of(accounts, user, &op->arena), party) != NULL;
+        return ph_bytes_eq(ph_policy_journal(accounts, item->author, user, address, &op->arena), item->value);
+    case PH_RULE_DEPUTY:
+        return ph_deputation_find(ph_deputies_of(accounts, user, &op->arena), ph_op_id_of(op, party)) != NULL;
     case PH_RULE_ROUTE:
-        return ph_bytes_eq(ph_bytes_str(item->of), user); /* that of a domain covers only its unknown users */
+        return ph_bytes_eq(ph_bytes_str(item->of),
+                           address); /* that of a domain covers only its unknown users */
     case PH_RULE_SEND_AS:
     case PH_RECORD_SHARES:
-        return ph_domain_of(party).len == 0 || !ph_domains_are_apart(accounts, user, party);
+        return ph_domain_of(party).len == 0 || !ph_domains_are_apart(accounts, address, party);
     default: return true;
     }
 }
@@ -70,14 +74,15 @@ static json_t *entry_of(struct ph_operation *op, const struct ph_access_item *it
 struct other_names {
     const struct ph_access_job *job;
     struct ph_access_items *items;
-    struct ph_bytes tagged; /* the local part and the separator; empty without subaddresses */
+    struct ph_bytes address; /* the user's */
+    struct ph_bytes tagged;  /* the local part and the separator; empty without subaddresses */
     struct ph_reference *aliases;
 };
 
 static bool leads_only_to(const struct ph_access_job *job, struct ph_bytes address)
 {
     PH_LOCAL_ARENA(arena);
-    return ph_bytes_eq(
+    return ph_id_eq(
         ph_recipient_owner(job->admin->accounts, job->admin->subaddress_separator, address, &arena),
         job->user);
 }
@@ -87,7 +92,8 @@ static struct ph_access_item *add_item(const struct other_names *names, int kind
     struct ph_arena *arena = names->job->arena;
     ph_array_push(&names->items->list, (struct ph_access_item){.kind = ph_record_kind(kind),
                                                                .effect = PH_GRANTS,
-                                                               .of = ph_arena_strdup(arena, names->job->user),
+                                                               .of = ph_arena_strdup(arena, names->address),
+                                                               .user = names->job->user,
                                                                .detail = ph_arena_strdup(arena, address)});
     return &names->items->list.items[names->items->list.count - 1];
 }
@@ -95,10 +101,11 @@ static struct ph_access_item *add_item(const struct other_names *names, int kind
 static int add_other_target(const struct ph_mapping *mapping, void *ctx)
 {
     const struct other_names *names = ctx;
-    if (mapping->type != PH_MAPPING_FORWARD && !ph_bytes_eq(mapping->target, names->job->user) &&
+    if (mapping->type != PH_MAPPING_FORWARD && !ph_bytes_eq(mapping->target, names->address) &&
         !leads_only_to(names->job, mapping->target)) {
-        add_item(names, PH_RECORD_ALIASES, mapping->source)->party =
-            ph_arena_strdup(names->job->arena, mapping->target);
+        struct ph_access_item *item = add_item(names, PH_RECORD_ALIASES, mapping->source);
+        item->party = ph_arena_strdup(names->job->arena, mapping->target);
+        item->number = mapping->type;
     }
     return PH_OK;
 }
@@ -106,7 +113,7 @@ static int add_other_target(const struct ph_mapping *mapping, void *ctx)
 static bool is_subaddress(const struct other_names *names, struct ph_bytes address)
 {
     return names->tagged.len > 0 && ph_bytes_starts(address, names->tagged) &&
-           ph_bytes_eq(ph_domain_of(address), ph_domain_of(names->job->user));
+           ph_bytes_eq(ph_domain_of(address), ph_domain_of(names->address));
 }
 
 static int add_subaddress_target(const struct ph_mapping *mapping, void *ctx)
@@ -133,7 +140,7 @@ static bool has_known_name(const struct other_names *names, struct ph_bytes addr
     const struct ph_bytes local = local_part_of(address);
     const struct ph_bytes base =
         local_part_of(ph_policy_base_address(address, job->admin->subaddress_separator, job->arena));
-    struct ph_bytes known = local_part_of(job->user);
+    struct ph_bytes known = local_part_of(names->address);
     for (const struct ph_reference *alias = names->aliases;
          !ph_bytes_eq(local, known) && !ph_bytes_eq(base, known); alias = alias->next) {
         if (alias == NULL) {
@@ -152,17 +159,18 @@ static int add_rules(const struct other_names *names, enum ph_account_state kind
     for (const struct ph_rule *rule = ph_rules_of(job->admin->accounts, kind, PH_BYTES(""), job->arena);
          rule != NULL; rule = rule->next) {
         bool is_alias = false;
-        if (!has_known_name(names, rule->subject) || ph_bytes_eq(rule->subject, job->user) ||
-            !leads_only_to(job, rule->subject)) {
+        const struct ph_bytes address = ph_term_name(job->admin->accounts, rule->subject, job->arena);
+        if (address.len == 0 || !has_known_name(names, address) || ph_bytes_eq(address, names->address) ||
+            !leads_only_to(job, address)) {
             continue;
         }
         PH_TRY(kind == PH_RULE_SEND_AS
-                   ? ph_mapping_list(job->admin->accounts, rule->subject, note_mapping, &is_alias, job->err)
+                   ? ph_mapping_list(job->admin->accounts, address, note_mapping, &is_alias, job->err)
                    : PH_OK);
         if (!is_alias) {
-            struct ph_access_item *item = add_item(names, (int)kind, rule->subject);
+            struct ph_access_item *item = add_item(names, (int)kind, address);
             item->author = rule->author;
-            item->place[0] = item->detail;
+            item->place[0] = ph_arena_strdup(job->arena, rule->subject);
             item->place[1] = ph_arena_strdup(job->arena, rule->key);
             item->party = kind == PH_RULE_SEND_AS
                               ? ph_arena_strdup(job->arena, ph_rule_name_of(&rule_job, rule->key))
@@ -178,10 +186,10 @@ static int add_other_names(const struct ph_access_job *job, bool with_aliases, s
 {
     struct ph_accounts *accounts = job->admin->accounts;
     const char separator = job->admin->subaddress_separator;
-    struct other_names names = {job, items, PH_BYTES("")};
+    struct other_names names = {job, items, ph_user_name(accounts, job->user), PH_BYTES("")};
     struct ph_bytes local = {0};
     struct ph_bytes domain = {0};
-    if (!ph_address_split(job->user, &local, &domain)) {
+    if (!ph_address_split(names.address, &local, &domain)) {
         return PH_OK;
     }
     const char *text = ph_arena_strdup(job->arena, local);
@@ -204,28 +212,32 @@ static int add_other_names(const struct ph_access_job *job, bool with_aliases, s
     return PH_OK;
 }
 
-int ph_op_review_other_names(struct ph_operation *op, struct ph_bytes user, bool is_removal, bool is_dry_run)
+static int end_item(struct ph_operation *op, const struct ph_access_item *item)
 {
-    enum { NAMED_MAX = 8 };
-    const struct ph_rule_job job = {op->admin, &op->arena, op->err};
+    if (item->kind->is_rule) {
+        const struct ph_rule_job job = {op->admin, &op->arena, op->err};
+        const struct ph_rule rule = {ph_bytes_str(item->place[0]), ph_bytes_str(item->place[1])};
+        return ph_rules_drop(&job, (enum ph_account_state)item->kind->id, PH_RULE_SUBJECT, &rule);
+    }
+    const struct ph_mapping mapping = {ph_bytes_str(item->detail), ph_bytes_str(item->party),
+                                       (enum ph_mapping_type)item->number};
+    PH_TRY(ph_withdrawn_note_mapping(op->admin, &mapping, op->err));
+    return ph_reference_remove(op->admin->accounts, &mapping, op->err);
+}
+
+int ph_op_end_other_names(struct ph_operation *op, struct ph_id user)
+{
     struct ph_access_items items = {0};
+    json_auto_t *list = json_array();
     int result =
         add_other_names(&(struct ph_access_job){op->admin, &op->arena, op->err, user}, false, &items);
     for (size_t i = 0; result == PH_OK && i < items.list.count; i++) {
-        const struct ph_access_item *item = &items.list.items[i];
-        const bool ends = is_removal && item->kind->id == PH_RULE_SEND_AS;
-        if (ends && !is_dry_run) {
-            const struct ph_rule rule = {ph_bytes_str(item->place[0]), ph_bytes_str(item->place[1])};
-            result = ph_rules_drop(&job, PH_RULE_SEND_AS, PH_RULE_SUBJECT, &rule);
-        }
-        if (i < NAMED_MAX) {
-            ph_op_warn(op, ph_arena_printf(&op->arena,
-                                           ends ? "the %s grant for %s ends with the user"
-                                                : "the %s for %s stays, even if the address is reused",
-                                           noun_of(item), item->detail));
-        }
+        json_array_append_new(list, entry_of(op, &items.list.items[i]));
+        result = ph_op_flag(op, "dry-run") ? PH_OK : end_item(op, &items.list.items[i]);
     }
-    ph_op_warn(op, items.list.count > NAMED_MAX ? "more addresses of the user have rules" : NULL);
+    if (json_array_size(list) > 0) {
+        json_object_set(op->result, "other_addresses", list);
+    }
     ph_array_fini(&items.list);
     return result;
 }
@@ -254,7 +266,7 @@ static int list_access(struct ph_operation *op, const struct ph_access_job *job,
     return result;
 }
 
-int ph_op_put_access(struct ph_operation *op, struct ph_bytes user, const char *member)
+int ph_op_put_access(struct ph_operation *op, struct ph_id user, const char *member)
 {
     json_t *list = json_array();
     json_object_set_new(op->result, member, list);
@@ -278,11 +290,12 @@ static bool reaches(struct ph_operation *op, const json_t *entry, struct ph_byte
     const bool opens =
         !needs_mailbox || ph_bytes_has_word(PH_BYTES("share deputy"), ph_json_bytes(entry, "kind"));
     return opens && (ph_bytes_eq(who, party) || ph_bytes_eq(who, PH_BYTES("anyone")) ||
-                     ph_group_has_member(op->admin->accounts, who, party, &(struct ph_error){0}) == PH_OK);
+                     ph_group_has_member(op->admin->accounts, ph_op_id_of(op, who), ph_op_id_of(op, party),
+                                         &(struct ph_error){0}) == PH_OK);
 }
 
 /* The command has done its work, so a failure to read is a warning too. */
-void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_bytes user, struct ph_bytes party,
+void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_id user, struct ph_bytes party,
                                     struct ph_bytes mailbox)
 {
     enum { NAMED_MAX = 8 };
@@ -290,8 +303,8 @@ void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_bytes use
     json_auto_t *list = json_array();
     const char *text = "";
     size_t count = 0;
-    const bool is_shared =
-        ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_SHARED, user, NULL, NULL);
+    const bool is_shared = ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_SHARED,
+                                                user.text, NULL, NULL);
     if (list_access(op, &(struct ph_access_job){op->admin, &op->arena, &cause, user, .mailbox = mailbox},
                     false, list) != PH_OK) {
         ph_op_warn(op, ph_arena_printf(&op->arena, "cannot check which access remains (%s): see `user show`",

@@ -3,7 +3,7 @@
  * Lists the access to an account and its mail, with each reason, for the commands. The facts come from admin/recovery/access_items.h.
  * Administrators are not listed: `admin list` and `token list` show who could give themselves access.
  *
- * Names are canonical. Blocking: the store.
+ * Addresses are canonical. Blocking: the store.
  */
 #ifndef PH_ADMIN_OPERATIONS_ACCOUNTS_ACCESS_H
 #define PH_ADMIN_OPERATIONS_ACCOUNTS_ACCESS_H
@@ -13,15 +13,13 @@
 
 /* Sets MEMBER of the result to a list of objects with "kind", "who" and "detail". The last two may be empty. The user's own page
  * shows no journal. */
-int ph_op_put_access(struct ph_operation *op, struct ph_bytes user, const char *member) PH_MUST_USE;
-/* After a revocation: warns if PARTY can still open MAILBOX of USER in another way. Either may be empty, and then stands for any. */
-void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_bytes user, struct ph_bytes party,
+int ph_op_put_access(struct ph_operation *op, struct ph_id user, const char *member) PH_MUST_USE;
+/* After a revocation: warns if the address PARTY can still open MAILBOX of USER in another way. Either may be empty, and then stands for any. */
+void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_id user, struct ph_bytes party,
                                     struct ph_bytes mailbox);
-/* Warns of the aliases, routes and send-as grants for USER's subaddresses and names in alias domains, which outlive a holder of the
- * address. IS_REMOVAL revokes the grants, except in a dry run. */
-int ph_op_review_other_names(struct ph_operation *op, struct ph_bytes user, bool is_removal,
-                             bool is_dry_run) PH_MUST_USE;
-
+/* Before a removal: removes the aliases, routes and send-as grants for USER's subaddresses and names in alias domains, except in a
+ * dry run. If there are any, the result lists them as "other_addresses", in the form above. */
+int ph_op_end_other_names(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
 /* Returns ITEM, which has a party, as one line. */
 const char *ph_op_describe_access(struct ph_operation *op, const struct ph_access_item *item);
 

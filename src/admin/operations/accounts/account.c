@@ -4,6 +4,7 @@
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "account/listing.h"
+#include "account/mapping/references.h"
 #include "admin/account/account_data.h"
 #include "admin/account/forward_author.h"
 #include "admin/account/withdrawn.h"
@@ -19,6 +20,7 @@
 #include "admin/operations/policy/rules.h"
 #include "auth/access.h"
 #include "auth/password/user_password.h"
+#include "base/local.h"
 #include "base/mem.h"
 
 enum { PASSWORD_MAX = 4096 };
@@ -75,9 +77,9 @@ static int with_password(struct ph_operation *op,
     return result;
 }
 
-static int insert_user(struct ph_operation *op, struct ph_bytes user, void *password)
+static int insert_user(struct ph_operation *op, struct ph_bytes address, void *password)
 {
-    return ph_user_add(op->admin->accounts, user, *(const struct ph_bytes *)password, op->err);
+    return ph_user_add(op->admin->accounts, address, *(const struct ph_bytes *)password, op->err);
 }
 
 static int add_user(struct ph_operation *op, struct ph_bytes password)
@@ -98,7 +100,7 @@ int ph_op_user_add(struct ph_operation *op)
 
 static int set_password(struct ph_operation *op, struct ph_bytes password)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_op_settled_user(op, &user);
     if (result == PH_OK) {
         result = ph_user_set_password(op->admin->accounts, user, password, op->err);
@@ -117,7 +119,7 @@ int ph_op_user_passwd(struct ph_operation *op)
 
 static int verify(struct ph_operation *op, struct ph_bytes password)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_op_user(op, &user);
     if (result != PH_OK) {
         return result;
@@ -126,7 +128,7 @@ static int verify(struct ph_operation *op, struct ph_bytes password)
     struct ph_login *login = ph_login_new(op->admin->auth, &nobody, "admin");
     struct ph_wait wait;
     ph_wait_init(&wait);
-    ph_login_password(login, user, password, ph_wait_wake, &wait);
+    ph_login_password(login, ph_op_address(op, user), password, ph_wait_wake, &wait);
     (void)ph_wait_end(&wait);
     if (ph_login_state(login) != PH_LOGIN_OK) {
         const struct ph_error *err = ph_login_error(login);
@@ -143,9 +145,9 @@ int ph_op_user_verify(struct ph_operation *op)
     return with_password(op, verify);
 }
 
-static int each_user(struct ph_bytes user, void *ctx)
+static int each_user(struct ph_id user, void *ctx)
 {
-    return ph_op_item(ctx, json_pack("{s:o}", "user", ph_op_string(user)));
+    return ph_op_item(ctx, json_pack("{s:o}", "user", ph_op_address_json(ctx, user)));
 }
 
 int ph_op_user_list(struct ph_operation *op)
@@ -187,13 +189,28 @@ static int read_mapping(struct ph_operation *op, struct ph_mapping *out_mapping)
 /* The forward of a user who has left belongs to their domain, so their suspension would not stop it. */
 static int check_leaver(struct ph_operation *op, const struct ph_mapping *mapping)
 {
-    struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_bytes user = {0};
-    return mapping->type == PH_MAPPING_FORWARD &&
-                   ph_address_canonical(mapping->source, &op->arena, &user, NULL) == PH_OK &&
-                   ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user, NULL, NULL)
+    struct ph_bytes address = {0};
+    if (mapping->type != PH_MAPPING_FORWARD ||
+        ph_address_canonical(mapping->source, &op->arena, &address, NULL) != PH_OK) {
+        return PH_OK;
+    }
+    const struct ph_id user = ph_op_id_of(op, address);
+    return ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_CLOSED, user.text, NULL,
+                                NULL)
                ? ph_op_check_site_suspension(op, user)
                : PH_OK;
+}
+
+/* Any other fault of MAPPING is the better error. */
+static int check_target(struct ph_operation *op, const struct ph_mapping *mapping)
+{
+    if (ph_op_check_target(op, mapping) == PH_OK) {
+        return PH_OK;
+    }
+    const struct ph_error missing = *op->err;
+    PH_TRY(ph_mapping_check(op->admin->accounts, mapping, op->err));
+    *op->err = missing;
+    return missing.code;
 }
 
 int ph_op_alias_add(struct ph_operation *op)
@@ -202,14 +219,9 @@ int ph_op_alias_add(struct ph_operation *op)
     int result = read_mapping(op, &mapping);
     result = result == PH_OK ? ph_op_journal_check_caller(op, mapping.source) : result;
     result = result == PH_OK ? check_leaver(op, &mapping) : result;
+    result = result == PH_OK ? check_target(op, &mapping) : result;
+    result = result == PH_OK ? ph_mapping_add(op->admin->accounts, &mapping, op->err) : result;
     if (result == PH_OK) {
-        const char *warning =
-            mapping.type == PH_MAPPING_FORWARD ? NULL : ph_op_group_rights_warning(op, mapping.source);
-        result = ph_mapping_add(op->admin->accounts, &mapping, op->err);
-        ph_op_warn(op, result == PH_OK ? warning : NULL);
-    }
-    if (result == PH_OK) {
-        ph_op_warn(op, ph_op_missing_target_warning(op, &mapping, NULL));
         ph_op_warn_of_isolated_alias(op, &mapping);
         result = ph_forward_note_author(op->admin->accounts, &mapping,
                                         ph_op_recorded_author(op->request, ph_op_author(op->request)),
@@ -238,25 +250,47 @@ static void explain_missing(struct ph_operation *op, const struct ph_mapping *mi
     }
 }
 
+/* Names the mappings at FIRST, which have ended with their target. */
+static void warn_of_ended(struct ph_operation *op, const struct ph_reference *first)
+{
+    enum { NAMED_MAX = 10 };
+    const char *names = "";
+    unsigned count = 0;
+    for (const struct ph_reference *at = first; at != NULL; at = at->next) {
+        if (ph_op_covers(op->request, at->mapping.source) && count++ < NAMED_MAX) {
+            names =
+                ph_arena_printf(&op->arena, "%s %s", names, ph_arena_strdup(&op->arena, at->mapping.source));
+        }
+    }
+    if (count > 0) {
+        ph_op_warn(op, ph_arena_printf(&op->arena, "%s has ended, and is no longer a target of%s%s",
+                                       ph_arena_strdup(&op->arena, first->mapping.target), names,
+                                       count > NAMED_MAX ? " and more" : ""));
+    }
+}
+
 int ph_op_alias_remove(struct ph_operation *op)
 {
+    struct ph_accounts *accounts = op->admin->accounts;
     struct ph_mapping mapping = {0};
-    int result = read_mapping(op, &mapping);
-    result = result == PH_OK ? ph_op_journal_check_caller(op, mapping.source) : result;
-    result = result == PH_OK ? ph_op_journal_check_mapping(op, &mapping) : result;
-    result = result == PH_OK ? ph_mapping_remove(op->admin->accounts, &mapping, op->err) : result;
+    struct ph_reference *references = NULL;
+    struct ph_bytes address = {0};
+    PH_TRY(read_mapping(op, &mapping));
+    PH_TRY(ph_op_journal_check_caller(op, mapping.source));
+    PH_TRY(ph_op_journal_check_mapping(op, &mapping));
+    const bool may_end = mapping.type != PH_MAPPING_FORWARD &&
+                         ph_address_canonical(mapping.source, &op->arena, &address, NULL) == PH_OK;
+    const struct ph_id source = may_end ? ph_user_id(accounts, address) : PH_NO_ID;
+    PH_TRY(may_end ? ph_references_find_exact(accounts, source, &op->arena, &references, op->err) : PH_OK);
+    const int result = ph_mapping_remove(accounts, &mapping, op->err);
     if (result == PH_ENOTFOUND) {
         explain_missing(op, &mapping);
     }
-    result = result == PH_OK ? ph_withdrawn_note_mapping(op->admin, &mapping, op->err) : result;
-    if (result == PH_OK) {
-        result = ph_forward_note_author(op->admin->accounts, &mapping, PH_AUTHOR_SITE, &op->arena, op->err);
-    }
-    if (result == PH_OK && mapping.type != PH_MAPPING_FORWARD &&
-        ph_address_canonical(mapping.source, &op->arena, &mapping.source, NULL) == PH_OK) {
-        result = ph_op_forget_rules(op, ph_rules_forget_group, mapping.source);
-    }
-    return result;
+    PH_TRY(result);
+    PH_TRY(ph_withdrawn_note_mapping(op->admin, &mapping, op->err));
+    PH_TRY(ph_forward_note_author(accounts, &mapping, PH_AUTHOR_SITE, &op->arena, op->err));
+    warn_of_ended(op, ph_user_is_current(accounts, source) ? NULL : references);
+    return may_end ? ph_op_forget_rules(op, ph_rules_forget_group, address) : PH_OK;
 }
 
 static int each_mapping(const struct ph_mapping *mapping, void *ctx)

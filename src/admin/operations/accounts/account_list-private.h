@@ -10,7 +10,7 @@
 #include "admin/operations/functions.h"
 
 /* The caller releases *OUT_ENTRIES. */
-int ph_op_read_batch(struct ph_operation *op, json_t **out_entries) PH_MUST_USE;
+int ph_op_read_batch(struct ph_operation *op, size_t entries_max, json_t **out_entries) PH_MUST_USE;
 /* Reports whether RESULT is the fault of one entry, so that the import continues. */
 bool ph_op_is_entry_error(int result);
 /* MESSAGE may be NULL. */

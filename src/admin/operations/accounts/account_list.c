@@ -3,9 +3,9 @@
 
 #include "base/mem.h"
 
-enum { BATCH_BYTES_MAX = 16 * 1024 * 1024, BATCH_ENTRIES_MAX = 1000 };
+enum { BATCH_BYTES_MAX = 16 * 1024 * 1024 };
 
-int ph_op_read_batch(struct ph_operation *op, json_t **out_entries)
+int ph_op_read_batch(struct ph_operation *op, size_t entries_max, json_t **out_entries)
 {
     struct ph_spool *content = op->request->content;
     *out_entries = NULL;
@@ -19,10 +19,11 @@ int ph_op_read_batch(struct ph_operation *op, json_t **out_entries)
         *out_entries = json_loadb(text, len, 0, NULL);
     }
     ph_wipe(text, len);
-    if (result == PH_OK &&
-        (!json_is_array(*out_entries) || json_array_size(*out_entries) > BATCH_ENTRIES_MAX)) {
-        result =
-            ph_fail(op->err, PH_EINVALID, "expected a JSON array of up to %d entries", BATCH_ENTRIES_MAX);
+    if (result == PH_OK && !json_is_array(*out_entries)) {
+        return ph_fail(op->err, PH_EINVALID, "expected a JSON array");
+    }
+    if (result == PH_OK && json_array_size(*out_entries) > entries_max) {
+        return ph_fail(op->err, PH_EINVALID, "expected a JSON array of up to %zu entries", entries_max);
     }
     return result;
 }

@@ -1,16 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes that an administrator may make, but probably did not intend. */
-#include "account/account_state.h"
-#include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/references.h"
-#include "admin/operations/accounts/access.h"
 #include "admin/operations/functions.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/rules.h"
-#include "mailbox/acl/group_rights.h"
-#include "mailbox/user/move.h"
+#include "mailbox/owner.h"
 
 void ph_op_warn(struct ph_operation *op, const char *warning)
 {
@@ -21,15 +17,14 @@ void ph_op_warn(struct ph_operation *op, const char *warning)
     }
 }
 
-/* In a keyspace shared with James, a user from LDAP has mail before having a row. */
-const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes user)
+/* Names what was stored for the address before it had a user. In a keyspace shared with James, a user from LDAP has mail before having a row. */
+const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes address)
 {
+    const struct ph_id user = ph_user_id(op->admin->accounts, address);
+    const struct ph_bytes holder = ph_term_holder(user, &op->arena);
     struct ph_reference *reference = NULL;
     PH_LOCAL_BUF(text, SIZE_MAX);
     struct ph_error ignored = {0};
-    if (ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_HOLDERS, user, NULL, NULL)) {
-        (void)!ph_op_review_other_names(op, user, false, false);
-    }
     (void)!ph_references_find_exact(op->admin->accounts, user, &op->arena, &reference, &ignored);
     for (; reference != NULL; reference = reference->next) {
         ph_buf_str(&text,
@@ -42,30 +37,15 @@ const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes u
                       "%sthe user has mailboxes of an earlier user of this name; `user remove` deletes them",
                       text.len == 0 ? "" : "; ");
     }
-    if (ph_rules_of(op->admin->accounts, PH_RULE_ROUTE, user, &op->arena) != NULL) {
+    if (ph_rules_of(op->admin->accounts, PH_RULE_ROUTE, holder, &op->arena) != NULL) {
         ph_buf_printf(&text, "%sa route takes the mail for this address: see `route list`",
                       text.len == 0 ? "" : "; ");
     }
-    if (ph_rules_of(op->admin->accounts, PH_RULE_SEND_AS, user, &op->arena) != NULL) {
+    if (ph_rules_of(op->admin->accounts, PH_RULE_SEND_AS, holder, &op->arena) != NULL) {
         ph_buf_printf(&text, "%sothers may send from this address: see `send-as list`",
                       text.len == 0 ? "" : "; ");
     }
     return text.len == 0 ? NULL : ph_arena_strdup(&op->arena, ph_buf_view(&text));
-}
-
-const char *ph_op_group_rights_warning(struct ph_operation *op, struct ph_bytes address)
-{
-    struct ph_error ignored = {0};
-    struct ph_mailbox_row row = {0};
-    if (ph_address_canonical(address, &op->arena, &address, &ignored) != PH_OK ||
-        ph_granted_group_find(op->admin->mailboxes, address, &op->arena, &row, &ignored) != PH_OK ||
-        ph_group_check(op->admin->accounts, address, &ignored) != PH_ENOTFOUND) {
-        return NULL;
-    }
-    return ph_arena_printf(
-        &op->arena,
-        "an earlier group %s still has rights, for example on mailboxes of %s; new members get them",
-        ph_arena_strdup(&op->arena, address), ph_arena_strdup(&op->arena, row.user));
 }
 
 const char *ph_op_password_warning(struct ph_operation *op, struct ph_bytes password)

@@ -12,7 +12,7 @@
 #include "base/local.h"
 
 /* Another server may have changed the user less than a poll ago. */
-static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
+static int take_user(struct ph_operation *op, struct ph_id *out_user)
 {
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
     return ph_op_settled_user(op, out_user);
@@ -20,9 +20,9 @@ static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
 
 /* ---- Roles ---- */
 
-static json_t *item_of(struct ph_operation *op, struct ph_bytes user, const struct ph_role *role)
+static json_t *item_of(struct ph_operation *op, struct ph_id user, const struct ph_role *role)
 {
-    json_t *item = json_pack("{s:o}", "user", ph_op_string(user));
+    json_t *item = json_pack("{s:o}", "user", ph_op_address_json(op, user));
     json_object_update_new(item, ph_role_item(role, &op->arena));
     json_object_set_new(item, "second_factor",
                         json_string(ph_second_factor_name(ph_second_factor_of(op->admin->accounts, user))));
@@ -33,13 +33,13 @@ int ph_op_admin_add(struct ph_operation *op)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_role role = {0};
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes name = {0};
     PH_TRY(ph_op_text_or(op, "role", PH_BYTES(""), &name));
     PH_TRY(ph_role_parse(name, &role, op->err));
     PH_TRY(ph_op_granted_domains(op, &role.grant.domains));
     PH_TRY(take_user(op, &user));
-    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user, NULL, NULL)) {
+    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user.text, NULL, NULL)) {
         return ph_fail(op->err, PH_EINVALID, "a shared mailbox cannot be an administrator");
     }
     PH_TRY(ph_role_set(accounts, user, &role, op->err));
@@ -62,11 +62,10 @@ int ph_op_admin_list(struct ph_operation *op)
 int ph_op_admin_remove(struct ph_operation *op)
 {
     struct ph_role role;
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     PH_TRY(take_user(op, &user));
     if (!ph_role_get(op->admin->accounts, user, &op->arena, &role)) {
-        return ph_fail(op->err, PH_ENOTFOUND, "%.120s is not an administrator",
-                       ph_arena_strdup(&op->arena, user));
+        return ph_fail(op->err, PH_ENOTFOUND, "%.120s is not an administrator", ph_op_address_text(op, user));
     }
     return ph_role_set(op->admin->accounts, user, NULL, op->err);
 }
@@ -75,7 +74,7 @@ int ph_op_admin_remove(struct ph_operation *op)
 
 static int set_second_factor(struct ph_operation *op, enum ph_second_factor factor)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     PH_TRY(take_user(op, &user));
     PH_TRY(
         ph_op_claim_settings(op, user, PH_ACCOUNT_SECOND_FACTOR, json_string(ph_second_factor_name(factor))));

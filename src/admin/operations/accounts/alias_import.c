@@ -2,8 +2,7 @@
 /*
  * One batch of `alias import`. An entry for a user becomes a forward, one with several targets a group, and any other an alias.
  * Nothing is removed, and no leave or lockdown is undone.
- * The item of an entry lists its local targets that do not exist in "missing", and has a text for each in
- * "warnings". The entry's "catch_alls" has those of the file that concern its targets, because they may not be stored yet.
+ * The targets of all entries are added in an order in which each exists, so the items come in the order in which the entries are done.
  */
 #include "account/account_state.h"
 #include "account/mapping/planned.h"
@@ -12,6 +11,7 @@
 #include "admin/operations/accounts/missing_target.h"
 #include "auth/credential/valid_after.h"
 #include "auth/password/user_import.h"
+#include "base/array.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
 
@@ -20,9 +20,8 @@ struct alias {
     bool is_dry_run;
     struct ph_mapping mapping;
     json_t *stored; /* the set of the source's targets */
-    json_t *missing;
-    json_t *warnings;
-    const json_t *catch_alls;
+    const json_t *entry;
+    size_t left; /* the targets that are still to be added */
     unsigned added;
     const char *errors;
     const char *notes; /* about targets that a command has removed */
@@ -50,10 +49,10 @@ static int note_error(struct alias *alias, int result)
     return PH_OK;
 }
 
-static bool has_state(const struct alias *alias, enum ph_account_state state, struct ph_bytes user)
+static bool has_state(const struct alias *alias, enum ph_account_state state, struct ph_id user)
 {
-    return user.len > 0 &&
-           ph_account_state_get(ph_accounts_states(alias->op->admin->accounts), state, user, NULL, NULL);
+    return ph_id_is_set(user) &&
+           ph_account_state_get(ph_accounts_states(alias->op->admin->accounts), state, user.text, NULL, NULL);
 }
 
 /* Finds why the mapping, which a command has removed, must not return. *OUT_REASON is NULL if it may. */
@@ -61,16 +60,16 @@ static int find_objection(struct alias *alias, const char **out_reason)
 {
     const struct ph_admin *admin = alias->op->admin;
     const struct ph_mapping *mapping = &alias->mapping;
+    const struct ph_id source = ph_user_id(admin->accounts, mapping->source);
     *out_reason = NULL;
     if (mapping->type == PH_MAPPING_ALIAS) {
         return PH_OK;
     }
-    if (has_state(alias, PH_ACCOUNT_CLOSED, mapping->source)) {
+    if (has_state(alias, PH_ACCOUNT_CLOSED, source)) {
         *out_reason = "`user leave` has replaced the forward";
         return PH_OK;
     }
-    if (has_state(alias, PH_ACCOUNT_SUSPENDED, mapping->source) &&
-        ph_valid_after_get(admin->accounts, mapping->source) != 0) {
+    if (has_state(alias, PH_ACCOUNT_SUSPENDED, source) && ph_valid_after_get(admin->accounts, source) != 0) {
         *out_reason = "the user is locked down";
         return PH_OK;
     }
@@ -78,7 +77,8 @@ static int find_objection(struct alias *alias, const char **out_reason)
     struct ph_targets targets;
     const int result = ph_recipient_expand(admin->accounts, admin->subaddress_separator, mapping->target,
                                            &arena, &targets, alias->op->err);
-    if (has_state(alias, PH_ACCOUNT_CLOSED, result == PH_OK ? targets.owner : mapping->target)) {
+    if (has_state(alias, PH_ACCOUNT_CLOSED,
+                  result == PH_OK ? targets.owner : ph_user_id(admin->accounts, mapping->target))) {
         *out_reason = "that user has left";
     }
     return ph_error_is_trouble(result) ? result : PH_OK;
@@ -108,57 +108,40 @@ static int check_withdrawal(struct alias *alias, bool *out_is_skipped)
     return PH_OK;
 }
 
-static int add_target(struct alias *alias, struct ph_bytes target)
+/* A dry run stores nothing, so only the order tells whether the target exists. */
+static int add_target(struct alias *alias, struct ph_bytes target, bool is_possible)
 {
     struct ph_operation *op = alias->op;
     struct ph_accounts *accounts = op->admin->accounts;
     const bool is_copy =
         alias->mapping.type == PH_MAPPING_FORWARD && ph_bytes_eq(target, alias->mapping.source);
+    bool is_skipped = false;
     if (is_copy && json_object_size(alias->stored) == 0) {
         return PH_OK; /* a user without forwards already gets their mail */
     }
-    int result = PH_OK;
-    if (json_object_getn(alias->stored, (const char *)target.ptr, target.len) == NULL) {
-        bool is_skipped = false;
-        alias->mapping.target = target;
-        PH_TRY(check_withdrawal(alias, &is_skipped));
-        if (is_skipped) {
-            return PH_OK;
-        }
-        result = ph_mapping_check_count(alias->mapping.source, json_object_size(alias->stored), op->err);
-        if (result == PH_OK && !alias->is_dry_run) {
-            result = ph_mapping_add(accounts, &alias->mapping, op->err);
-        } else if (result == PH_OK && !is_copy) {
-            result = ph_mapping_check(accounts, &alias->mapping, op->err);
-        }
-        if (result == PH_OK) {
-            alias->added++;
-            (void)note_stored(&alias->mapping, alias);
-        }
+    if (json_object_getn(alias->stored, (const char *)target.ptr, target.len) != NULL) {
+        return PH_OK;
     }
     alias->mapping.target = target;
-    const char *warning =
-        result == PH_OK ? ph_op_missing_target_warning(op, &alias->mapping, alias->catch_alls) : NULL;
-    if (warning != NULL) {
-        json_array_append_new(alias->missing, ph_op_string(target));
-        json_array_append_new(alias->warnings, ph_op_string(ph_bytes_str(warning)));
+    PH_TRY(check_withdrawal(alias, &is_skipped));
+    if (is_skipped) {
+        return PH_OK;
+    }
+    int result = ph_mapping_check_count(alias->mapping.source, json_object_size(alias->stored), op->err);
+    if (result == PH_OK && !is_possible) {
+        result = ph_op_refuse_target(op, &alias->mapping);
+    }
+    if (result == PH_OK && !alias->is_dry_run) {
+        result = ph_bytes_eq(target, alias->mapping.source) ? PH_OK : ph_op_check_target(op, &alias->mapping);
+        result = result == PH_OK ? ph_mapping_add(accounts, &alias->mapping, op->err) : result;
+    } else if (result == PH_OK && !is_copy) {
+        result = ph_mapping_check(accounts, &alias->mapping, op->err);
+    }
+    if (result == PH_OK) {
+        alias->added++;
+        (void)note_stored(&alias->mapping, alias);
     }
     return note_error(alias, result);
-}
-
-/* Adds the source itself last, because a forward cannot consist of that alone. */
-static int add_targets(struct alias *alias, const json_t *targets)
-{
-    bool has_itself = false;
-    for (size_t i = 0; i < json_array_size(targets); i++) {
-        const struct ph_bytes target = ph_op_bytes_of(json_array_get(targets, i));
-        if (ph_bytes_eq(target, alias->mapping.source)) {
-            has_itself = true;
-        } else {
-            PH_TRY(add_target(alias, target));
-        }
-    }
-    return has_itself ? add_target(alias, alias->mapping.source) : PH_OK;
 }
 
 static int check_domain(struct ph_operation *op, struct ph_bytes source)
@@ -180,8 +163,10 @@ static int choose_type(struct alias *alias, size_t target_count)
 {
     const struct ph_bytes source = alias->mapping.source;
     const bool is_catch_all = ph_bytes_starts(source, PH_BYTES("@"));
+    struct ph_operation *op = alias->op;
+    struct ph_id user;
     const int result =
-        is_catch_all ? PH_ENOTFOUND : ph_user_check(alias->op->admin->accounts, source, alias->op->err);
+        is_catch_all ? PH_ENOTFOUND : ph_user_find(op->admin->accounts, source, &op->arena, &user, op->err);
     alias->mapping.type = target_count > 1 && !is_catch_all ? PH_MAPPING_GROUP : PH_MAPPING_ALIAS;
     if (result == PH_OK) {
         alias->mapping.type = PH_MAPPING_FORWARD;
@@ -189,46 +174,75 @@ static int choose_type(struct alias *alias, size_t target_count)
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-static int import_entry(struct ph_operation *op, const json_t *entry)
+static int report(const struct alias *alias)
+{
+    const char *outcome = alias->added > 0 ? "added" : "unchanged";
+    return ph_op_item(alias->op, ph_op_outcome(alias->entry, alias->errors != NULL ? "failed" : outcome,
+                                               alias->errors != NULL ? alias->errors : alias->notes));
+}
+
+struct batch {
+    json_t *sets;                         /* owns `stored` of each entry */
+    PH_ARRAY(struct ph_mapping) mappings; /* to add */
+    PH_ARRAY(struct alias *) aliases;     /* the entry of each */
+};
+
+static void batch_fini(struct batch *batch)
+{
+    json_decref(batch->sets);
+    ph_array_fini(&batch->mappings);
+    ph_array_fini(&batch->aliases);
+}
+
+static int read_entry(struct ph_operation *op, const json_t *entry, struct batch *batch)
 {
     const json_t *targets = json_object_get(entry, "targets");
-    struct alias alias = {
-        .op = op,
-        .is_dry_run = json_is_true(json_object_get(op->request->arguments, "dry-run")),
-        .mapping.source = ph_op_bytes_of(json_object_get(entry, "address")),
-        .stored = json_object(),
-        .missing = json_array(),
-        .warnings = json_array(),
-        .catch_alls = json_object_get(entry, "catch_alls"),
-    };
-    int result = check_domain(op, alias.mapping.source);
+    struct alias *alias = ph_arena_alloc(&op->arena, sizeof *alias);
+    *alias = (struct alias){.op = op,
+                            .is_dry_run = ph_op_flag(op, "dry-run"),
+                            .mapping.source = ph_op_bytes_of(json_object_get(entry, "address")),
+                            .stored = json_object(),
+                            .entry = entry};
+    json_array_append_new(batch->sets, alias->stored);
+    int result = check_domain(op, alias->mapping.source);
+    result = result == PH_OK ? choose_type(alias, json_array_size(targets)) : result;
     if (result == PH_OK) {
-        result = choose_type(&alias, json_array_size(targets));
+        result = ph_mapping_list(op->admin->accounts, alias->mapping.source, note_stored, alias, op->err);
     }
-    if (result == PH_OK) {
-        result = ph_mapping_list(op->admin->accounts, alias.mapping.source, note_stored, &alias, op->err);
+    PH_TRY(note_error(alias, result));
+    for (size_t i = 0; result == PH_OK && i < json_array_size(targets); i++) {
+        const struct ph_bytes target = ph_op_bytes_of(json_array_get(targets, i));
+        if (json_object_getn(alias->stored, (const char *)target.ptr, target.len) == NULL) {
+            ph_array_push(&batch->mappings,
+                          ((struct ph_mapping){alias->mapping.source, target, alias->mapping.type}));
+            ph_array_push(&batch->aliases, alias);
+            alias->left++;
+        }
     }
-    result = result == PH_OK ? add_targets(&alias, targets) : note_error(&alias, result);
-    if (result == PH_OK) {
-        const char *outcome = alias.added > 0 ? "added" : "unchanged";
-        json_t *item = ph_op_outcome(entry, alias.errors != NULL ? "failed" : outcome,
-                                     alias.errors != NULL ? alias.errors : alias.notes);
-        json_object_set(item, "missing", alias.missing);
-        json_object_set(item, "warnings", alias.warnings);
-        result = ph_op_item(op, item);
-    }
-    json_decref(alias.stored);
-    json_decref(alias.missing);
-    json_decref(alias.warnings);
-    return result;
+    return alias->left == 0 ? report(alias) : PH_OK;
+}
+
+static bool exists(void *op, const struct ph_mapping *mapping)
+{
+    const char *effect = NULL;
+    return !ph_op_find_missing_target(op, mapping, &effect);
 }
 
 int ph_op_alias_import(struct ph_operation *op)
 {
     json_auto_t *entries = NULL;
-    PH_TRY(ph_op_read_batch(op, &entries));
+    PH_LOCAL(batch_fini) struct batch batch = {json_array()};
+    PH_TRY(ph_op_read_batch(op, SIZE_MAX, &entries));
     for (size_t i = 0; i < json_array_size(entries); i++) {
-        PH_TRY(import_entry(op, json_array_get(entries, i)));
+        PH_TRY(read_entry(op, json_array_get(entries, i), &batch));
+    }
+    const size_t count = batch.mappings.count;
+    size_t *order = ph_arena_alloc(&op->arena, (count + 1) * sizeof *order);
+    const size_t possible = ph_op_order_mappings(op, batch.mappings.items, count, exists, op, order);
+    for (size_t i = 0; i < count; i++) {
+        struct alias *alias = batch.aliases.items[order[i]];
+        PH_TRY(add_target(alias, batch.mappings.items[order[i]].target, i < possible));
+        PH_TRY(--alias->left == 0 ? report(alias) : PH_OK);
     }
     return PH_OK;
 }

@@ -40,18 +40,18 @@ static int put_item(const struct ph_app_password_row *row, void *ctx)
 
 int ph_op_app_password_list(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     PH_TRY(ph_op_user(op, &user));
     return ph_app_password_list(op->admin->db, user, put_item, op, op->err);
 }
 
 int ph_op_app_password_revoke(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes name = {0};
     PH_TRY(ph_op_user(op, &user));
     PH_TRY(ph_op_text(op, "name", &name));
-    PH_TRY(ph_app_password_revoke(op->admin->db, user, name, op->err));
+    PH_TRY(ph_app_password_revoke(op->admin->accounts, user, name, op->err));
     const char *credential =
         ph_arena_printf(&op->arena, PH_CREDENTIAL_APP_PASSWORD "%s", ph_arena_strdup(&op->arena, name));
     return ph_access_end_sessions(op->admin->auth, user, credential, op->err);

@@ -63,7 +63,8 @@ int ph_op_list_administrators(struct ph_operation *op, struct ph_bytes domain, s
          one = one->next) {
         const struct ph_bytes domains = one->role.grant.domains;
         if (ph_bytes_has_word(domains, domain) && !ph_bytes_has_word(domains, other)) {
-            ph_op_add_text(out, ph_arena_printf(&op->arena, "%s %s", one->role.name, text_of(op, one->user)));
+            ph_op_add_text(out,
+                           ph_arena_printf(&op->arena, "%s %s", one->role.name, text_of(op, one->address)));
         }
     }
     struct token_search search = {op, other, json_object()};
@@ -181,9 +182,9 @@ struct change {
     json_t *widening; /* those of a lone domain, who get the domains of the next customer */
 };
 
-static int note_use(struct ph_bytes name, void *is_used)
+static int note_use(struct ph_id id, void *is_used)
 {
-    (void)name;
+    (void)id;
     *(bool *)is_used = true;
     return PH_OK;
 }
@@ -202,7 +203,7 @@ static void note_holder(struct ph_bytes name, struct ph_bytes value, void *ctx)
 
 static int note_mapping(const struct ph_mapping *mapping, void *is_used)
 {
-    return note_use(mapping->source, is_used);
+    return note_use(mapping->source_id, is_used);
 }
 
 /* A domain that has only just been added changes no hands when it joins a customer. */
@@ -213,7 +214,7 @@ static int find_tenure(struct change *c)
     if (c->is_leaving || c->partner.len == 0) {
         return PH_OK;
     }
-    ph_account_state_each(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_HOLDERS, PH_BYTES(""),
+    ph_account_state_each(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_ADDRESS, PH_BYTES(""),
                           note_holder, &(struct holder_search){c->domain, &c->has_new_tenure});
     PH_TRY(ph_user_list(op->admin->accounts, c->domain, note_use, &c->has_new_tenure, op->err));
     const struct ph_mapping_search own = {.from_domain = c->domain};

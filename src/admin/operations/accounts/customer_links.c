@@ -33,7 +33,7 @@ static void add_text(json_t *list, const char *text)
     }
 }
 
-/* A script stays active. Its redirect is refused at delivery (delivery/expand/former_holders.h), and its filing ends with the share. */
+/* A script stays active. Its redirect is refused at delivery (delivery/filing/script_ids.h), and its filing ends with the share. */
 static void add_former(struct ph_operation *op, const struct ph_access_item *item,
                        struct ph_customer_links *links)
 {

@@ -54,9 +54,9 @@ static int sum_usage(struct ph_operation *op, json_t *domains)
         struct ph_usage sum = {0};
         for (size_t i = 0; result == PH_OK && i < json_array_size(users); i++) {
             struct ph_usage usage = {0};
-            result = ph_counts_usage(op->admin->mailboxes,
-                                     ph_bytes_str(json_string_value(json_array_get(users, i))), &usage, NULL,
-                                     op->err);
+            result =
+                ph_counts_usage(op->admin->mailboxes, ph_id_stored(ph_op_bytes_of(json_array_get(users, i))),
+                                &usage, NULL, op->err);
             sum.messages += usage.messages;
             sum.octets += usage.octets;
         }
@@ -122,12 +122,7 @@ int ph_op_domain_show(struct ph_operation *op)
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
     json_auto_t *domains = json_object();
     want_users(op, domain, domains);
-    int result = PH_OK;
-    for (void *at = json_object_iter(domains); result == PH_OK && at != NULL;
-         at = json_object_iter_next(domains, at)) {
-        result = ph_user_list(op->admin->accounts, ph_bytes_str(json_object_iter_key(at)), ph_op_group_user,
-                              domains, op->err);
-    }
+    int result = ph_op_group_users(op->admin->accounts, domains, op->err);
     result = result == PH_OK ? sum_usage(op, domains) : result;
     describe(op, domain, domains, op->result);
     return result;
@@ -153,7 +148,6 @@ static int select_domain(struct ph_bytes domain, void *ctx)
     return PH_OK;
 }
 
-/* The users are listed once, because without the account index listing those of one domain reads them all. */
 int ph_op_domain_totals(struct ph_operation *op)
 {
     struct ph_bytes search = PH_BYTES("");
@@ -163,7 +157,7 @@ int ph_op_domain_totals(struct ph_operation *op)
     struct selecting s = {op, ph_arena_strdup(&op->arena, search), names, domains};
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
     PH_TRY(ph_domain_list(op->admin->accounts, select_domain, &s, op->err));
-    PH_TRY(ph_user_list(op->admin->accounts, PH_BYTES(""), ph_op_group_user, domains, op->err));
+    PH_TRY(ph_op_group_users(op->admin->accounts, domains, op->err));
     PH_TRY(sum_usage(op, domains));
     for (size_t i = 0; i < json_array_size(names); i++) {
         json_t *item = json_object();

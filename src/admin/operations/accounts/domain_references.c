@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * `user remove` finds one user's references (account/mapping/references.h). The prediction covers all users with one reading, and
- * includes an alias that loses its several targets one after the other.
+ * Every mapping that leads to an address of the domain ends, and so does an alias or a group that loses all its targets. In a keyspace
+ * shared with James, only those end that lead to a user, also through aliases.
  */
 #include "admin/operations/accounts/domain_references.h"
 
 #include "account/address.h"
 #include "account/domain_settings.h"
 #include "account/listing.h"
+#include "account/mapping/james_mappings.h"
+#include "account/user_name.h"
 #include "base/local.h"
-#include "store/account/account_index.h"
+#include "delivery/policy/policy.h"
 
 enum { WARNING_NAMES_MAX = 10 };
 
@@ -54,7 +56,7 @@ static const char *key_of(struct ph_operation *op, const struct entry *entry)
     return ph_arena_printf(&op->arena, "%d\n%s\n%s", (int)entry->type, entry->source, entry->target);
 }
 
-/* ---- Reading through the account index ---- */
+/* ---- Reading through the indexes ---- */
 
 struct reading {
     struct ph_domain_references *references;
@@ -73,12 +75,12 @@ static int keep_once(const struct ph_mapping *mapping, void *ctx)
     return json_object_size(r->kept) > before ? keep(mapping, r->references) : PH_OK;
 }
 
-/* An alias of another domain may go with the domain's users. So its other targets matter, and the mappings that lead to it. */
+/* An alias or a group of another domain may end with the domain. So its other targets matter, and the mappings that lead to it. */
 static int follow_aliases(struct reading *r, const struct entry *first)
 {
     struct ph_operation *op = r->references->op;
     for (const struct entry *at = first; at != NULL; at = at->next) {
-        if (at->type != PH_MAPPING_ALIAS || at->source[0] == '@' || is_inside(r->references, at->source) ||
+        if (at->type == PH_MAPPING_FORWARD || at->source[0] == '@' || is_inside(r->references, at->source) ||
             json_object_get(r->followed, at->source) != NULL) {
             continue;
         }
@@ -91,8 +93,7 @@ static int follow_aliases(struct reading *r, const struct entry *first)
     return PH_OK;
 }
 
-static int read_from_index(struct ph_domain_references *references,
-                           const struct ph_domain_references *earlier)
+static int read_from_index(struct ph_domain_references *references)
 {
     struct ph_operation *op = references->op;
     json_auto_t *kept = json_object();
@@ -103,20 +104,7 @@ static int read_from_index(struct ph_domain_references *references,
         .to = ph_address_join(PH_BYTES(""), references->domain, &op->arena)};
     PH_TRY(ph_mapping_search(op->admin->accounts, &own, keep_once, &r, op->err));
     PH_TRY(ph_mapping_search(op->admin->accounts, &inbound, keep_once, &r, op->err));
-    return follow_aliases(&r, (earlier != NULL ? earlier : references)->first);
-}
-
-int ph_domain_references_read(struct ph_operation *op, struct ph_bytes domain,
-                              const struct ph_domain_references *earlier,
-                              struct ph_domain_references **out_references)
-{
-    struct ph_domain_references *references = ph_arena_alloc(&op->arena, sizeof *references);
-    *references = (struct ph_domain_references){op, domain, .last = &references->first};
-    *out_references = references;
-    bool has_index = false;
-    PH_TRY(ph_store_index_is_complete(op->admin->db, &has_index, op->err));
-    return has_index ? read_from_index(references, earlier)
-                     : ph_mapping_list(op->admin->accounts, PH_BYTES(""), keep, references, op->err);
+    return follow_aliases(&r, references->first);
 }
 
 size_t ph_domain_references_count_own(const struct ph_domain_references *references)
@@ -146,12 +134,12 @@ static void warn(struct ph_operation *op, const json_t *items, const char *what)
     }
 }
 
-static void report(const struct ph_domain_references *references, const char *removal)
+void ph_domain_references_report(const struct ph_domain_references *references, bool is_dry_run)
 {
     static const char *const types[] = {
         [PH_MAPPING_ALIAS] = "alias", [PH_MAPPING_GROUP] = "group", [PH_MAPPING_FORWARD] = "forward"};
-    json_t *removed = json_array();
-    json_t *kept = json_array();
+    json_auto_t *removed = json_array();
+    json_auto_t *kept = json_array();
     for (const struct entry *at = references->first; at != NULL; at = at->next) {
         /* A forward to its own user only keeps a copy. */
         if (!is_inside(references, at->source) && strcmp(at->source, at->target) != 0 &&
@@ -162,17 +150,22 @@ static void report(const struct ph_domain_references *references, const char *re
                                             "target", ph_op_string(ph_bytes_str(at->target))));
         }
     }
-    warn(references->op, removed, removal);
+    if (!is_dry_run && !ph_op_flag(references->op, "with-users") &&
+        json_array_size(removed) + json_array_size(kept) == 0) {
+        return;
+    }
+    warn(references->op, removed,
+         is_dry_run ? "that would be removed with the domain" : "that were removed with the domain");
     warn(references->op, kept, "that still lead to it");
-    json_object_set_new(references->op->result, "foreign_mappings_removed", removed);
-    json_object_set_new(references->op->result, "foreign_mappings_kept", kept);
+    json_object_set(references->op->result, "foreign_mappings_removed", removed);
+    json_object_set(references->op->result, "foreign_mappings_kept", kept);
 }
 
 /* ---- Predicting ---- */
 
 struct prediction {
     const struct ph_domain_references *references;
-    json_t *users;   /* as keys */
+    bool is_shared;  /* with James */
     json_t *aliases; /* those that have lost all their targets, as keys */
     json_t *counts;  /* of the targets that each source has left */
 };
@@ -184,21 +177,25 @@ static json_int_t add_to_count(json_t *counts, const char *source, json_int_t ch
     return count;
 }
 
+static bool is_user(struct ph_operation *op, struct ph_bytes address)
+{
+    struct ph_id user;
+    return ph_user_of_address(op->admin->accounts, address, &user, &(struct ph_error){0}) == PH_OK;
+}
+
 static bool is_gone(const struct prediction *p, const char *target)
 {
     struct ph_operation *op = p->references->op;
-    struct ph_bytes local = {0};
-    struct ph_bytes domain = {0};
-    if (json_object_get(p->users, target) != NULL || json_object_get(p->aliases, target) != NULL) {
+    const struct ph_bytes address = ph_bytes_str(target);
+    if (json_object_get(p->aliases, target) != NULL) {
         return true;
     }
-    if (!is_inside(p->references, target) || json_object_get(p->counts, target) != NULL) {
+    if (target[0] == '@' || !is_inside(p->references, target)) {
         return false;
     }
-    (void)ph_address_split(ph_bytes_str(target), &local, &domain);
-    local = ph_bytes_first(local, ph_bytes_find(local, (uint8_t)op->admin->subaddress_separator));
-    const struct ph_bytes user = ph_address_join(local, domain, &op->arena);
-    return json_object_getn(p->users, (const char *)user.ptr, user.len) != NULL;
+    return !p->is_shared || is_user(op, address) ||
+           (json_object_get(p->counts, target) == NULL &&
+            is_user(op, ph_policy_base_address(address, op->admin->subaddress_separator, &op->arena)));
 }
 
 /* Returns whether an alias has lost its last target, so that another pass is needed. */
@@ -210,44 +207,31 @@ static bool mark_removed(const struct prediction *p)
             continue;
         }
         at->is_removed = true;
-        if (at->type == PH_MAPPING_ALIAS && at->source[0] != '@' &&
-            add_to_count(p->counts, at->source, -1) == 0) {
+        const bool can_end = at->type == PH_MAPPING_ALIAS || (at->type == PH_MAPPING_GROUP && !p->is_shared);
+        if (can_end && at->source[0] != '@' && add_to_count(p->counts, at->source, -1) == 0) {
             json_object_set_new_nocheck(p->aliases, at->source, json_true());
         }
     }
     return json_object_size(p->aliases) > before;
 }
 
-void ph_domain_references_predict(struct ph_domain_references *references, const struct ph_bytes *users,
-                                  size_t user_count)
+int ph_domain_references_read(struct ph_operation *op, struct ph_bytes domain,
+                              struct ph_domain_references **out_references)
 {
-    const struct prediction p = {references, json_object(), json_object(), json_object()};
-    for (size_t i = 0; i < user_count; i++) {
-        json_object_setn_new_nocheck(p.users, (const char *)users[i].ptr, users[i].len, json_true());
-    }
+    struct ph_domain_references *references = ph_arena_alloc(&op->arena, sizeof *references);
+    *references = (struct ph_domain_references){op, domain, .last = &references->first};
+    *out_references = references;
+    json_auto_t *aliases = json_object();
+    json_auto_t *counts = json_object();
+    const struct prediction p = {references, ph_accounts_is_shared_with_james(op->admin->accounts), aliases,
+                                 counts};
+    PH_TRY(p.is_shared ? ph_mapping_list(op->admin->accounts, PH_BYTES(""), keep, references, op->err)
+                       : read_from_index(references));
     for (const struct entry *at = references->first; at != NULL; at = at->next) {
-        (void)add_to_count(p.counts, at->source, 1);
+        (void)add_to_count(counts, at->source, 1);
     }
     for (bool has_more = true; has_more;) {
         has_more = mark_removed(&p);
     }
-    report(references, "that would be removed with its users");
-    json_decref(p.users);
-    json_decref(p.aliases);
-    json_decref(p.counts);
-}
-
-/* ---- Comparing ---- */
-
-void ph_domain_references_compare(struct ph_domain_references *before,
-                                  const struct ph_domain_references *after)
-{
-    json_auto_t *left = json_object();
-    for (const struct entry *at = after->first; at != NULL; at = at->next) {
-        json_object_set_new_nocheck(left, key_of(before->op, at), json_true());
-    }
-    for (struct entry *at = before->first; at != NULL; at = at->next) {
-        at->is_removed = json_object_get(left, key_of(before->op, at)) == NULL;
-    }
-    report(before, "that were removed with its users");
+    return PH_OK;
 }

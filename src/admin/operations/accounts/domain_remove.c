@@ -24,7 +24,7 @@
 struct removal {
     struct ph_operation *op;
     struct ph_bytes domain;
-    PH_ARRAY(struct ph_bytes) users;
+    PH_ARRAY(struct ph_id) users;
     json_int_t held_messages;
 };
 
@@ -38,10 +38,10 @@ static bool is_inside(const struct removal *r, struct ph_bytes name)
     return ph_bytes_eq(ph_domain_of(name), r->domain);
 }
 
-static int add_user(struct ph_bytes user, void *ctx)
+static int add_user(struct ph_id user, void *ctx)
 {
     struct removal *r = ctx;
-    ph_array_push(&r->users, ph_arena_bytes(&r->op->arena, user));
+    ph_array_push(&r->users, ph_id_copy(&r->op->arena, user));
     return PH_OK;
 }
 
@@ -60,7 +60,7 @@ static bool depends_on_domain(const struct removal *r, struct ph_bytes address)
                                        &op->arena, &targets, &ignored) == PH_OK &&
                    targets.outside_count == 0 && targets.count > 0;
     for (unsigned i = 0; is_only && i < targets.count; i++) {
-        is_only = is_inside(r, targets.list[i].user);
+        is_only = is_inside(r, ph_op_address(op, targets.list[i].user));
     }
     return is_only || is_inside(r, address);
 }
@@ -78,6 +78,7 @@ static int check_duties(const struct removal *r)
     for (const struct ph_rule *rule = ph_rules_of(accounts, PH_RULE_SETTING, PH_BYTES(""), &op->arena);
          rule != NULL; rule = rule->next) {
         if (ph_bytes_eq(rule->key, ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name)) &&
+            !ph_rule_is_removed(&job, rule->subject) &&
             !is_inside(r, ph_term_name(accounts, rule->subject, &op->arena)) &&
             depends_on_domain(r, ph_term_name(accounts, rule->value, &op->arena))) {
             return ph_fail(
@@ -93,9 +94,8 @@ static int check_users(const struct removal *r)
 {
     struct ph_operation *op = r->op;
     struct ph_accounts *accounts = op->admin->accounts;
-    PH_TRY(ph_holds_check_free_everywhere(accounts, r->domain, op->err));
+    PH_TRY(ph_holds_check_domain_free(accounts, r->domain, PH_DB_EVERY_DATACENTER, op->err));
     for (size_t i = 0; i < r->users.count; i++) {
-        PH_TRY(ph_account_check_not_moving(ph_accounts_states(accounts), r->users.items[i], op->err));
         PH_TRY(ph_holds_check_free(accounts, r->users.items[i], op->err));
     }
     return !ph_op_flag(op, "force") ? check_duties(r) : PH_OK;
@@ -139,7 +139,7 @@ static int check(struct removal *r)
     PH_TRY(ph_op_text(op, "domain", &r->domain));
     PH_TRY(ph_domain_canonical(r->domain, &op->arena, &r->domain, op->err));
     PH_TRY(ph_op_flag(op, "dry-run") ? ph_account_learn_changes(op->admin, op->err) : learn_everywhere(r));
-    PH_TRY(ph_holds_check_free(accounts, r->domain, op->err));
+    PH_TRY(ph_holds_check_domain_free(accounts, r->domain, PH_DB_EVERY_DATACENTER_IF_USED, op->err));
     PH_TRY(ph_store_domain_check(op->admin->db, r->domain, op->err));
     PH_TRY(list_users(r));
     if (ph_op_flag(op, "with-users")) {
@@ -155,7 +155,7 @@ static int preview(struct removal *r)
     struct ph_operation *op = r->op;
     struct ph_usage sum = {0};
     struct ph_domain_references *references = NULL;
-    int result = ph_domain_references_read(op, r->domain, NULL, &references);
+    int result = ph_domain_references_read(op, r->domain, &references);
     const size_t mappings = ph_domain_references_count_own(references);
     for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
         struct ph_usage usage = {0};
@@ -171,21 +171,23 @@ static int preview(struct removal *r)
                                r->users.count, (unsigned long long)sum.messages, mappings),
                   "users", (json_int_t)r->users.count, "messages", (json_int_t)sum.messages, "bytes",
                   (json_int_t)sum.octets, "mappings", (json_int_t)mappings));
-    ph_domain_references_predict(references, r->users.items, r->users.count);
+    ph_domain_references_report(references, true);
     return result;
 }
 
 /* ---- Removing ---- */
 
 /* The duties were checked for the whole domain. */
-static int remove_user(struct removal *r, struct ph_bytes user)
+static int remove_user(struct removal *r, struct ph_id user)
 {
     struct ph_operation *op = r->op;
     json_auto_t *answer = NULL;
-    json_auto_t *arguments = json_pack("{s:o, s:b}", "user", ph_op_string(user), "force", true);
+    json_auto_t *arguments = json_pack("{s:o, s:b}", "user", ph_op_address_json(op, user), "force", true);
     struct ph_admin_request request = *op->request;
     request.operation = "user remove";
     request.arguments = arguments;
+    request.account.address = ph_op_address(op, user);
+    request.account.id = user;
     const int result = ph_admin_run(op->admin, &request, op->sink, &answer, op->err);
     r->held_messages += json_integer_value(json_object_get(answer, "held_messages"));
     return result == PH_ENOTFOUND ? PH_OK : result;
@@ -248,11 +250,10 @@ static int remove_domain(struct removal *r)
 static int remove_all(struct removal *r)
 {
     struct ph_operation *op = r->op;
-    struct ph_domain_references *before = NULL;
-    struct ph_domain_references *after = NULL;
-    int result = ph_domain_references_read(op, r->domain, NULL, &before);
+    struct ph_domain_references *references = NULL;
+    int result = ph_domain_references_read(op, r->domain, &references);
     result = result == PH_OK ? remove_users(r) : result;
-    result = result == PH_OK ? ph_domain_references_read(op, r->domain, before, &after) : result;
+
     /* There may be many, and the command cannot be repeated once the row is gone. */
     result = result == PH_OK ? remove_rights_and_rules(r) : result;
     result = result == PH_OK ? remove_domain(r) : result;
@@ -265,7 +266,16 @@ static int remove_all(struct removal *r)
     if (r->held_messages > 0) {
         json_object_set_new(op->result, "held_messages", json_integer(r->held_messages));
     }
-    ph_domain_references_compare(before, after);
+    ph_domain_references_report(references, false);
+    return PH_OK;
+}
+
+static int remove_empty(struct removal *r)
+{
+    struct ph_domain_references *references = NULL;
+    PH_TRY(ph_domain_references_read(r->op, r->domain, &references));
+    PH_TRY(remove_domain(r));
+    ph_domain_references_report(references, false);
     return PH_OK;
 }
 
@@ -274,7 +284,7 @@ int ph_op_domain_remove(struct ph_operation *op)
     struct removal r = {.op = op};
     int result = check(&r);
     if (result == PH_OK && !op->is_rehearsal) {
-        int (*const change)(struct removal *) = ph_op_flag(op, "with-users") ? remove_all : remove_domain;
+        int (*const change)(struct removal *) = ph_op_flag(op, "with-users") ? remove_all : remove_empty;
         result = ph_op_flag(op, "dry-run") ? preview(&r) : change(&r);
     }
     ph_array_fini(&r.users);

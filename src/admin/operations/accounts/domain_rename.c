@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * `domain rename`. Everything is checked first. Both domains then get one customer, which gives the new one the roles, tokens,
- * isolation and limits of the old one, and lets the users send from their old addresses. Each user moves by `user rename`.
+ * isolation and limits of the old one, and lets the users send from their old addresses. Each user, group and alias keeps its id.
  * The state PH_DOMAIN_MOVING_TO lets a repeated command continue, although the new domain is no longer empty.
  */
 #include "account/address.h"
@@ -10,9 +10,9 @@
 #include "account/domain_settings.h"
 #include "account/mapping/james_mappings.h"
 #include "account/unclaimed.h"
-#include "account/user_move.h"
 #include "admin/account/account_data.h"
 #include "admin/account/domain_move.h"
+#include "admin/account/user_rename.h"
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/rename_changes.h"
@@ -28,7 +28,7 @@ struct renaming {
     struct ph_operation *op;
     struct ph_accounts *accounts;
     struct ph_domain_move move;
-    PH_ARRAY(struct ph_bytes) users;
+    PH_ARRAY(struct ph_user_renaming) users;
     bool is_resumed;
     bool has_target; /* the new domain exists */
     bool is_done;
@@ -40,51 +40,36 @@ static const char *text_of(const struct renaming *r, struct ph_bytes text)
     return ph_arena_strdup(&r->op->arena, text);
 }
 
-static struct ph_bytes new_name(const struct renaming *r, struct ph_bytes user)
+static struct ph_bytes new_name(const struct renaming *r, struct ph_bytes address)
 {
-    return ph_address_join(ph_bytes_first(user, user.len - r->move.from.len - 1), r->move.to, &r->op->arena);
+    return ph_address_join(ph_bytes_first(address, address.len - r->move.from.len - 1), r->move.to,
+                           &r->op->arena);
 }
 
 /* ---- Checks ---- */
 
-static int add_user(struct ph_bytes user, void *ctx)
+static int add_user(struct ph_id user, void *ctx)
 {
     struct renaming *r = ctx;
-    if (!ph_account_state_get(ph_accounts_states(r->accounts), PH_ACCOUNT_MOVING_TO, user, NULL, NULL)) {
-        ph_array_push(&r->users, ph_arena_bytes(&r->op->arena, user));
-    }
+    const struct ph_bytes address = ph_arena_bytes(&r->op->arena, ph_user_name(r->accounts, user));
+    ph_array_push(&r->users, ((struct ph_user_renaming){address, new_name(r, address)}));
     return PH_OK;
-}
-
-/* The rename of a user can be interrupted after the old row is gone. */
-static void add_moving_user(struct ph_bytes user, struct ph_bytes to, void *ctx)
-{
-    struct renaming *r = ctx;
-    (void)to;
-    if (ph_bytes_eq(ph_domain_of(user), r->move.from)) {
-        ph_array_push(&r->users, ph_arena_bytes(&r->op->arena, user));
-    }
 }
 
 static int list_users(struct renaming *r)
 {
     r->users.count = 0;
-    ph_account_state_each(ph_accounts_states(r->accounts), PH_ACCOUNT_MOVING_TO, PH_BYTES(""),
-                          add_moving_user, r);
     return ph_user_list(r->accounts, r->move.from, add_user, r, r->op->err);
 }
 
-static int check_user(const struct renaming *r, struct ph_bytes user)
+static int check_user(const struct renaming *r, const struct ph_user_renaming *names)
 {
     struct ph_operation *op = r->op;
     struct ph_bytes to = {0};
     bool is_in_directory = false;
-    if (ph_account_state_get(ph_accounts_states(r->accounts), PH_ACCOUNT_MOVING_TO, user, &op->arena, &to) &&
-        ph_bytes_eq(to, new_name(r, user))) {
-        return PH_OK;
-    }
+    const struct ph_id user = ph_user_id(r->accounts, names->from);
     int result = ph_account_check_settled(r->accounts, user, op->err);
-    result = result == PH_OK ? ph_address_canonical(new_name(r, user), &op->arena, &to, op->err) : result;
+    result = result == PH_OK ? ph_address_canonical(names->to, &op->arena, &to, op->err) : result;
     result = result == PH_OK ? ph_user_check_hash_moves(r->accounts, user, op->err) : result;
     if (result == PH_OK && ph_directory_client(r->accounts) != NULL) {
         result = ph_user_is_in_directory(r->accounts, user, &is_in_directory, op->err);
@@ -94,12 +79,12 @@ static int check_user(const struct renaming *r, struct ph_bytes user)
     }
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
-        return ph_fail(op->err, result, "%.70s: %.180s", text_of(r, user), cause.text);
+        return ph_fail(op->err, result, "%.70s: %.180s", text_of(r, names->from), cause.text);
     }
     return PH_OK;
 }
 
-static int note_user(struct ph_bytes user, void *ctx)
+static int note_user(struct ph_id user, void *ctx)
 {
     (void)user;
     *(bool *)ctx = true;
@@ -132,7 +117,7 @@ static int check_target(struct renaming *r)
     PH_TRY(ph_domain_check_not_moving(r->accounts, r->move.from, op->err));
     PH_TRY(ph_domain_check_not_moving(r->accounts, r->move.to, op->err));
     PH_TRY(ph_user_list(r->accounts, r->move.to, note_user, &has_users, op->err));
-    PH_TRY(ph_domain_check_mappings(r->accounts, r->move.from, r->move.to, &r->mappings, op->err));
+    PH_TRY(ph_domain_move_check(&r->move, &r->mappings));
     if (!has_users) {
         return PH_OK;
     }
@@ -171,7 +156,7 @@ static int check(struct renaming *r)
     result = result == PH_OK && r->has_target ? check_owner(r) : result;
     result = result == PH_OK && !r->is_resumed ? check_target(r) : result;
     for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
-        result = check_user(r, r->users.items[i]);
+        result = check_user(r, &r->users.items[i]);
     }
     return result;
 }
@@ -207,20 +192,21 @@ static struct ph_bytes choose_customer(const struct renaming *r)
     return name;
 }
 
+/* In a cluster, each step waits for the other servers. */
 static int rename_users(struct renaming *r)
 {
+    enum { USERS_PER_STEP = 500 };
     struct ph_operation *op = r->op;
     PH_TRY(list_users(r));
-    for (size_t i = 0; i < r->users.count; i++) {
-        const struct ph_bytes user = r->users.items[i];
-        PH_TRY(run(
-            r, "user rename",
-            json_pack("{s:o, s:o}", "user", ph_op_string(user), "address", ph_op_string(new_name(r, user)))));
+    for (size_t done = 0; done < r->users.count;) {
+        const size_t left = r->users.count - done;
+        size_t count = 0;
+        PH_TRY(ph_users_rename(op->admin, r->users.items + done,
+                               left < USERS_PER_STEP ? left : USERS_PER_STEP, true, &count, op->err));
+        done += count;
         if (ph_op_is_time_to_tell(op)) {
-            const struct ph_op_progress progress = {.done = i + 1,
-                                                    .of = r->users.count,
-                                                    .figures =
-                                                        json_pack("{s:I}", "users", (json_int_t)i + 1)};
+            const struct ph_op_progress progress = {
+                .done = done, .of = r->users.count, .figures = json_pack("{s:I}", "users", (json_int_t)done)};
             PH_TRY(ph_op_went_on(op, &progress));
         }
     }

@@ -6,7 +6,6 @@
 
 #include "account/account_state.h"
 #include "account/domain_settings.h"
-#include "account/user_name.h"
 #include "admin/account/account_data.h"
 #include "admin/account/links.h"
 #include "admin/core/declaration.h"
@@ -46,7 +45,7 @@ static int read_terms(struct ph_operation *op, struct terms *out_terms)
                          "self_service.serve_page: true");
 }
 
-static int check_may_sign_in(struct ph_operation *op, struct ph_bytes user)
+static int check_may_sign_in(struct ph_operation *op, struct ph_id user)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     const struct ph_bytes protocols = ph_access_limits(accounts, user, &op->arena).protocols;
@@ -57,14 +56,14 @@ static int check_may_sign_in(struct ph_operation *op, struct ph_bytes user)
             "the link does not work while the user's protocols lack account: run `user set --protocols`, and invite again");
     }
     return ph_user_is_blocked(accounts, user)
-               ? ph_fail(op->err, PH_EINVALID, "%.*s is suspended, so the link would not work", (int)user.len,
-                         (const char *)user.ptr)
+               ? ph_fail(op->err, PH_EINVALID, "%s is suspended, so the link would not work",
+                         ph_op_address_text(op, user))
                : PH_OK;
 }
 
 static int invite(struct ph_operation *op, const struct terms *terms)
 {
-    struct ph_account_job job = ph_op_account_job(op, PH_BYTES(""));
+    struct ph_account_job job = ph_op_account_job(op, PH_NO_ID);
     struct ph_bytes token = {0};
     PH_TRY(ph_op_settled_user(op, &job.user));
     PH_TRY(check_may_sign_in(op, job.user));
@@ -80,8 +79,8 @@ static int invite(struct ph_operation *op, const struct terms *terms)
     ph_uri_encode(token, &link);
     json_t *text = ph_op_string(ph_buf_view(&link));
     json_object_update_new(op->result,
-                           json_pack("{s:o, s:O, s:o, s:o}", "user", ph_op_string(job.user), "link", text,
-                                     "until", ph_op_date((int64_t)until_ms), "notice", text));
+                           json_pack("{s:o, s:O, s:o, s:o}", "user", ph_op_address_json(op, job.user), "link",
+                                     text, "until", ph_op_date((int64_t)until_ms), "notice", text));
     return PH_OK;
 }
 
@@ -121,18 +120,18 @@ int ph_op_add_invited(struct ph_operation *op, int (*add)(struct ph_operation *o
 int ph_op_links_at_stake(struct ph_operation *op, struct ph_link **out_links)
 {
     const char *operation = op->request->operation;
-    struct ph_account_job job = ph_op_account_job(op, PH_BYTES(""));
+    struct ph_account_job job = ph_op_account_job(op, PH_NO_ID);
     const bool concerns_all =
         strcmp(operation, "token revoke") == 0 || json_object_get(op->request->arguments, "customer") != NULL;
     const bool concerns_user = ph_op_has_flag(operation, PH_OP_ACCESS | PH_OP_CONTROLS | PH_OP_REVOKES) ||
                                strcmp(operation, "admin add") == 0;
     *out_links = NULL;
+    if (!concerns_all && json_object_get(op->request->arguments, "user") != NULL) {
+        job.user = op->request->account.id;
+    }
     if (job.is_dry_run ||
         !ph_account_state_is_used(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_LINK) ||
-        (!concerns_all &&
-         (!concerns_user || ph_user_canonical(op->admin->accounts,
-                                              ph_op_bytes_of(json_object_get(op->request->arguments, "user")),
-                                              &op->arena, &job.user, NULL) != PH_OK))) {
+        (!concerns_all && (!concerns_user || !ph_id_is_set(job.user)))) {
         return PH_OK;
     }
     return ph_links_list(&job, concerns_all ? PH_LINKS_ALL : PH_LINKS_FOR_USER | PH_LINKS_BY_USER, out_links);
@@ -142,7 +141,7 @@ int ph_op_links_at_stake(struct ph_operation *op, struct ph_link **out_links)
 void ph_op_report_ended_links(struct ph_operation *op, const struct ph_link *links)
 {
     enum { NAMED_MAX = 10 };
-    struct ph_account_job job = ph_op_account_job(op, PH_BYTES(""));
+    struct ph_account_job job = ph_op_account_job(op, PH_NO_ID);
     json_auto_t *ended = json_array();
     const char *names = "";
     job.err = &(struct ph_error){0};
@@ -155,7 +154,7 @@ void ph_op_report_ended_links(struct ph_operation *op, const struct ph_link *lin
         (void)!ph_link_revoke(&job, link);
         json_array_append_new(ended, ph_link_item(link));
         if (json_array_size(ended) <= NAMED_MAX) {
-            names = ph_arena_printf(&op->arena, "%s %s", names, ph_arena_strdup(&op->arena, link->user));
+            names = ph_arena_printf(&op->arena, "%s %s", names, ph_arena_strdup(&op->arena, link->address));
         }
     }
     if (json_array_size(ended) > 0) {

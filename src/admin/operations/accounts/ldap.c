@@ -78,10 +78,11 @@ int ph_op_ldap_lookup(struct ph_operation *op)
 
 int ph_op_ldap_link(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_bytes address = {0};
     PH_TRY(check_configured(op));
     /* ph_op_user would retire an account whose address has a new entry, which is the account to link. */
-    PH_TRY(ph_op_user_name(op, "user", &user));
+    PH_TRY(ph_op_user_name(op, "user", &address));
+    struct ph_id user = ph_op_id_of(op, address);
     if (ph_store_user_check(op->admin->db, user, NULL) != PH_OK) {
         PH_TRY(ph_op_user(op, &user));
     }

@@ -7,14 +7,15 @@
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
-#include "account/identity.h"
 #include "account/subject.h"
 #include "account/unclaimed.h"
 #include "admin/account/account_authors.h"
 #include "admin/account/user_adding.h"
 #include "admin/account/user_rename.h"
+#include "admin/core/subject.h"
 #include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/customer.h"
+#include "admin/operations/accounts/missing_target.h"
 #include "admin/operations/accounts/rename_changes.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/permission.h"
@@ -27,7 +28,7 @@
 #include "base/local.h"
 #include "store/account/user.h"
 
-struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_bytes user)
+struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_id user)
 {
     return (struct ph_account_job){op->admin,  op->request->by, user,
                                    &op->arena, op->err,         ph_op_flag(op, "dry-run")};
@@ -38,107 +39,104 @@ static enum ph_rule_author author_of(const struct ph_operation *op)
     return ph_op_recorded_author(op->request, ph_op_author(op->request));
 }
 
-int ph_op_claim_settings(struct ph_operation *op, struct ph_bytes user, int kind, json_t *wanted)
+int ph_op_claim_settings(struct ph_operation *op, struct ph_id user, int kind, json_t *wanted)
 {
     const struct ph_account_job job = ph_op_account_job(op, user);
     return ph_account_claim_settings(&job, kind, wanted, author_of(op));
 }
 
-int ph_op_adding(struct ph_operation *op, struct ph_bytes user, bool allows_unclaimed,
-                 int (*add)(struct ph_operation *op, struct ph_bytes user, void *ctx), void *ctx)
+int ph_op_adding(struct ph_operation *op, struct ph_bytes address, bool allows_unclaimed,
+                 int (*add)(struct ph_operation *op, struct ph_bytes address, void *ctx), void *ctx)
 {
-    struct ph_user_adding adding = {
-        .job = ph_op_account_job(op, user), .names = &user, .count = 1, .allows_unclaimed = allows_unclaimed};
+    struct ph_user_adding adding = {.job = ph_op_account_job(op, PH_NO_ID),
+                                    .names = &address,
+                                    .count = 1,
+                                    .allows_unclaimed = allows_unclaimed};
     int result = ph_user_adding_begin(&adding);
-    result = ph_user_adding_end(&adding, result == PH_OK ? add(op, user, ctx) : result);
+    (void)ph_op_resolve_again(op, address);
+    result = ph_user_adding_end(&adding, result == PH_OK ? add(op, address, ctx) : result);
+    (void)ph_op_resolve_again(op, address);
     ph_op_warn(op, result == PH_OK && adding.is_unclaimed ? PH_UNCLAIMED_WARNING : NULL);
     return result;
 }
 
-int ph_op_settled_user(struct ph_operation *op, struct ph_bytes *out_user)
+int ph_op_settled_user(struct ph_operation *op, struct ph_id *out_user)
 {
     PH_TRY(ph_op_user(op, out_user));
     return ph_account_check_settled(op->admin->accounts, *out_user, op->err);
 }
 
-int ph_op_check_same_user(struct ph_operation *op, struct ph_bytes user)
+/* Returns the known accounts that had the address of USER before: the renamed ones that were added with it, and the previous holder.
+ * A limited caller gets none of an earlier customer. */
+static const struct ph_id *earlier_holders(struct ph_operation *op, struct ph_id user, size_t *out_count)
 {
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    const struct ph_bytes key = ph_identity_key(states, user, &op->arena);
-    const bool is_watched = ph_directory_client(op->admin->accounts) != NULL &&
-                            ph_store_user_check(op->admin->db, user, NULL) == PH_OK;
-    const int result = ph_user_check(op->admin->accounts, user, op->err);
-    struct ph_bytes name = user;
-    if (!is_watched || (result != PH_OK && result != PH_ENOTFOUND) ||
-        !ph_identity_find(states, key, &op->arena, &name) || ph_bytes_eq(name, user)) {
-        return result;
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    const struct ph_bytes address = ph_op_address(op, user);
+    const struct ph_address_row row = ph_address_row(states, address);
+    const uint64_t made_us = ph_account_id_made_us(user);
+    *out_count = 0;
+    if (row.since_us == 0 || (ph_grant_is_limited(op->request->grant) &&
+                              made_us < ph_domain_tenure_start_us(accounts, ph_domain_of(address)))) {
+        return NULL;
     }
-    const char *successor = result == PH_OK ? ph_arena_printf(&op->arena, ", while %s is another account",
-                                                              ph_arena_strdup(&op->arena, user))
-                                            : "";
-    return ph_fail(
-        op->err, PH_ECONFLICT,
-        "the directory has changed, and that account is now %s%s: repeat the command with the name you mean",
-        ph_arena_strdup(&op->arena, name), successor);
+    size_t count = 0;
+    const struct ph_renamed *renamed = ph_ids_renamed(states, PH_BYTES(""), &op->arena, &count);
+    struct ph_id *holders = ph_arena_alloc(&op->arena, (count + 1) * sizeof *holders);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_id id = renamed[i].id;
+        if (ph_bytes_eq(ph_id_first_address(id.text), address) && !ph_id_eq(id, row.previous) &&
+            ph_user_check(accounts, id, NULL) == PH_OK) {
+            holders[(*out_count)++] = id;
+        }
+    }
+    /* An id that USER's rename or restore has replaced never had a user. */
+    const bool has_replaced = ph_account_state_get(states, PH_ACCOUNT_NAME, user.text, NULL, NULL) ||
+                              made_us < ph_account_id_made_us(row.previous);
+    if (ph_id_is_set(row.previous) && !ph_id_eq(row.previous, user) && !has_replaced) {
+        holders[(*out_count)++] = row.previous;
+    }
+    return holders;
 }
 
-/* Finds the earlier holders of USER, and returns the index of the first that is not from an earlier customer of a limited caller's domain. */
-static unsigned find_earlier_holders(struct ph_operation *op, struct ph_bytes user,
-                                     struct ph_former_holders *out_former)
+void ph_op_warn_of_earlier_holders(struct ph_operation *op, struct ph_id user)
 {
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    const uint64_t start_us = ph_domain_tenure_start_us(op->admin->accounts, ph_domain_of(user));
-    ph_identity_former(states, user, &op->arena, out_former);
-    if (!ph_grant_is_limited(op->request->grant) || start_us == 0) {
-        return 0;
-    }
-    const struct ph_holder holder = ph_identity_at(states, user, start_us, &op->arena);
-    unsigned first = out_former->count;
-    for (unsigned i = 0; i < out_former->count; i++) {
-        first = ph_bytes_eq(out_former->keys[i], holder.is_vacant ? holder.next_key : holder.key) ? i : first;
-    }
-    return first;
-}
-
-void ph_op_warn_of_earlier_holders(struct ph_operation *op, struct ph_bytes user)
-{
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    struct ph_former_holders former;
-    for (unsigned i = find_earlier_holders(op, user, &former); i < former.count; i++) {
-        struct ph_bytes name;
-        if (ph_identity_find(states, former.keys[i], &op->arena, &name)) {
+    size_t count = 0;
+    const struct ph_id *holders = earlier_holders(op, user, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (ph_user_is_current(op->admin->accounts, holders[i])) {
             ph_op_warn(op,
                        ph_arena_printf(&op->arena,
                                        "%s had the address %s earlier: name that account too if you mean it",
-                                       ph_arena_strdup(&op->arena, name), ph_arena_strdup(&op->arena, user)));
+                                       ph_op_address_text(op, holders[i]), ph_op_address_text(op, user)));
         }
     }
 }
 
 /* ---- Attributes ---- */
 
-static json_t *id_of(struct ph_bytes key)
+static json_t *uuid_of(struct ph_id user)
 {
     char text[PH_UUID_TEXT_LEN + 1];
-    const struct ph_uuid id = ph_identity_id(key);
+    const struct ph_uuid id = ph_id_uuid(user);
     ph_uuid_format(&id, text);
     return json_string(text);
 }
 
 int ph_op_user_show(struct ph_operation *op)
 {
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    struct ph_former_holders former;
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     PH_TRY(ph_op_user(op, &user));
     const struct ph_account_job job = ph_op_account_job(op, user);
+    size_t count = 0;
+    const struct ph_id *holders = earlier_holders(op, user, &count);
     json_t *earlier = json_array();
-    json_object_set_new(op->result, "user", ph_op_string(user));
-    json_object_set_new(op->result, "id", id_of(ph_identity_key(states, user, &op->arena)));
+    json_object_set_new(op->result, "user", ph_op_address_json(op, user));
+    json_object_set_new(op->result, "id", uuid_of(user));
     int result = ph_account_show(&job, op->result);
     result = result == PH_OK ? ph_op_put_access(op, user, "access") : result;
-    for (unsigned i = find_earlier_holders(op, user, &former); i < former.count; i++) {
-        json_array_append_new(earlier, id_of(former.keys[i]));
+    for (size_t i = 0; i < count; i++) {
+        json_array_append_new(earlier, uuid_of(holders[i]));
     }
     json_object_set_new(op->result, "earlier_ids", earlier);
     if (op->admin->auth != NULL && ph_auth_admits_certificate(op->admin->auth, user)) {
@@ -169,39 +167,48 @@ static int locate_tenure(struct ph_operation *op)
     return PH_OK;
 }
 
-/* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder.
+static int locate_id(struct ph_operation *op, struct ph_id id)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_user_row row = {0};
+    json_object_set_new(op->result, "key", ph_op_string(id.text));
+    json_object_set_new(op->result, "user", json_null());
+    if (!ph_user_is_current(accounts, id)) {
+        return PH_OK;
+    }
+    const int result = ph_store_user_get(op->admin->db, id, &op->arena, &row, op->err);
+    if (ph_bytes_eq(row.alg, PH_BYTES("ldap"))) {
+        json_object_set_new(op->result, "entry", ph_op_string(row.password));
+    }
+    json_object_update_new(op->result,
+                           json_pack("{s:o, s:o, s:b, s:I}", "address", ph_op_address_json(op, id), "user",
+                                     result == PH_OK ? ph_op_address_json(op, id) : json_null(), "suspended",
+                                     ph_user_is_suspended(accounts, id), "valid_after",
+                                     (json_int_t)ph_valid_after_get(accounts, id)));
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+/* For `restore --user`. A "key" is the text of an id. It gives its "address" if it is current, and the same as "user" if it has one.
+ * "user" gives the "key" of its present or last holder, and as "due" the id that the address stands for.
  * "entry" is the id of that user's directory entry, and "valid_after" the time of their last lockdown.
  * "domain" gives only its "tenure_start", the key of its "customer", "has_administrators", and both names of its last rename. */
 int ph_op_user_locate(struct ph_operation *op)
 {
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_bytes key = {0};
-    struct ph_bytes user = {0};
+    struct ph_bytes address = {0};
+    struct ph_id found;
     if (json_object_get(op->request->arguments, "domain") != NULL) {
         return locate_tenure(op);
     }
-    int result = ph_op_text_or(op, "key", PH_BYTES(""), &key);
-    if (result == PH_OK && key.len == 0) {
-        result = ph_op_user_name(op, "user", &user);
-        (void)!(result == PH_OK && ph_user_check(op->admin->accounts, user, NULL) ==
-                                       PH_OK); /* applies a change in the directory */
-        key = ph_identity_latest(states, user, &op->arena);
+    PH_TRY(ph_op_text_or(op, "key", PH_BYTES(""), &key));
+    if (key.len > 0) {
+        return locate_id(op, ph_id_stored(key));
     }
-    json_object_set_new(op->result, "key", ph_op_string(key));
-    if (result == PH_OK && ph_identity_find(states, key, &op->arena, &user)) {
-        struct ph_user_row row = {0};
-        result = ph_store_user_get(op->admin->db, user, &op->arena, &row, op->err);
-        if (ph_bytes_eq(row.alg, PH_BYTES("ldap"))) {
-            json_object_set_new(op->result, "entry", ph_op_string(row.password));
-        }
-        json_object_set_new(op->result, "user", result == PH_OK ? ph_op_string(user) : json_null());
-        json_object_set_new(op->result, "suspended",
-                            json_boolean(ph_user_is_suspended(op->admin->accounts, user)));
-        json_object_set_new(op->result, "valid_after",
-                            json_integer((json_int_t)ph_valid_after_get(op->admin->accounts, user)));
-        result = result == PH_ENOTFOUND ? PH_OK : result;
-    }
-    return result;
+    PH_TRY(ph_op_user_name(op, "user", &address));
+    (void)!ph_user_find(op->admin->accounts, address, &op->arena, &found,
+                        NULL); /* applies a change in the directory */
+    json_object_set_new(op->result, "due", ph_op_string(ph_user_id(op->admin->accounts, address).text));
+    return locate_id(op, ph_op_latest_holder(op->admin, address));
 }
 
 static bool has_argument(const struct ph_operation *op, const char *key)
@@ -209,7 +216,7 @@ static bool has_argument(const struct ph_operation *op, const char *key)
     return json_object_get(op->request->arguments, key) != NULL;
 }
 
-static int set_limits(struct ph_operation *op, struct ph_bytes user)
+static int set_limits(struct ph_operation *op, struct ph_id user)
 {
     const json_t *given[] = {json_object_get(op->request->arguments, "protocols"),
                              json_object_get(op->request->arguments, "networks")};
@@ -232,7 +239,7 @@ static int set_limits(struct ph_operation *op, struct ph_bytes user)
     return ph_access_set_limits(op->admin->accounts, user, &limits, op->err);
 }
 
-static int set_subject(struct ph_operation *op, struct ph_bytes user)
+static int set_subject(struct ph_operation *op, struct ph_id user)
 {
     struct ph_subject bound = {.issuer = PH_BYTES("")};
     PH_TRY(ph_op_text(op, "oidc-subject", &bound.subject));
@@ -244,7 +251,7 @@ int ph_op_user_set(struct ph_operation *op)
 {
     const bool has_limits = has_argument(op, "protocols") || has_argument(op, "networks");
     const bool has_subject = has_argument(op, "oidc-subject");
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes name = {0};
     if (!has_limits && !has_subject && !has_argument(op, "display-name")) {
         return ph_fail(op->err, PH_EINVALID,
@@ -265,7 +272,7 @@ int ph_op_user_set(struct ph_operation *op)
 
 /* ---- Suspension ---- */
 
-int ph_op_suspend(struct ph_operation *op, struct ph_bytes user)
+int ph_op_suspend(struct ph_operation *op, struct ph_id user)
 {
     const struct ph_account_job job = ph_op_account_job(op, user);
     PH_TRY(ph_account_suspend(&job, ph_op_author(op->request)));
@@ -277,7 +284,7 @@ int ph_op_suspend(struct ph_operation *op, struct ph_bytes user)
     return ph_account_restore_authors(&job, shown);
 }
 
-int ph_op_check_site_suspension(struct ph_operation *op, struct ph_bytes user)
+int ph_op_check_site_suspension(struct ph_operation *op, struct ph_id user)
 {
     const struct ph_account_job job = ph_op_account_job(op, user);
     if (ph_op_author(op->request) == PH_AUTHOR_SITE) {
@@ -288,7 +295,7 @@ int ph_op_check_site_suspension(struct ph_operation *op, struct ph_bytes user)
                                                  : PH_OK;
 }
 
-int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *state)
+int ph_op_hold_mail(struct ph_operation *op, struct ph_id user, const char *state)
 {
     uint64_t count = 0;
     const int result = ph_op_queue_hold_user(op, user, state, ph_op_flag(op, "dry-run"), &count);
@@ -300,7 +307,7 @@ int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *s
 
 int ph_op_user_suspend(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     int result = ph_op_settled_user(op, &user);
     result = result == PH_OK ? ph_op_suspend(op, user) : result;
     result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
@@ -309,7 +316,7 @@ int ph_op_user_suspend(struct ph_operation *op)
         json_object_set_new(
             op->result, "notice",
             json_sprintf("Scheduled messages put on hold: %lld. See posthouse queue list --user %s",
-                         (long long)json_integer_value(held), ph_arena_strdup(&op->arena, user)));
+                         (long long)json_integer_value(held), ph_op_address_text(op, user)));
     }
     return result;
 }
@@ -317,15 +324,15 @@ int ph_op_user_suspend(struct ph_operation *op)
 int ph_op_user_resume(struct ph_operation *op)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     int result = ph_op_settled_user(op, &user);
     result = result == PH_OK ? ph_op_claim_settings(op, user, PH_ACCOUNT_SUSPENDED, json_false()) : result;
     /* A write would also end a suspension by the site that has not reached this datacenter yet. */
     if (ph_op_author(op->request) != PH_AUTHOR_SITE && !ph_user_is_suspended(op->admin->accounts, user)) {
         return result;
     }
-    if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_CLOSED, user, NULL, NULL)) {
-        result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user, PH_BYTES(""), op->err);
+    if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_CLOSED, user.text, NULL, NULL)) {
+        result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user.text, PH_BYTES(""), op->err);
         ph_op_warn(op,
                    "what `user leave` removed does not come back, and its forward stays: see `user show`");
     }
@@ -344,47 +351,58 @@ static int take_name(struct ph_operation *op, const char *key, struct ph_bytes *
     return ph_address_canonical(text, &op->arena, out_name, op->err);
 }
 
+/* An account whose directory entry is gone is ours. *OUT_WAS_LINKED says that it had one. */
+static int check_not_in_directory(struct ph_operation *op, struct ph_id user, struct ph_bytes address,
+                                  bool *out_was_linked)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    int result = ph_directory_client(accounts) == NULL
+                     ? PH_OK
+                     : ph_user_is_in_directory(accounts, user, out_was_linked, op->err);
+    if (result == PH_OK && *out_was_linked) {
+        result = ph_user_check_current(accounts, address, op->err);
+        result = result == PH_OK
+                     ? ph_fail(op->err, PH_EDENIED, "the user is in the directory: change the address there")
+                     : result;
+    }
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
 int ph_op_user_rename(struct ph_operation *op)
 {
     struct ph_bytes from = {0};
     struct ph_bytes to = {0};
-    int result = take_name(op, "user", &from);
-    result = result == PH_OK ? take_name(op, "address", &to) : result;
-    /* An interrupted rename must be completed in any case. */
-    if (result == PH_OK &&
-        ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), from, NULL) == PH_OK) {
-        result = ph_domains_check_together(op->admin->accounts, from, to, op->err);
-        result = result == PH_OK ? ph_op_journal_check_caller(op, from) : result;
-    }
-    bool is_in_directory = false;
-    if (result == PH_OK && ph_directory_client(op->admin->accounts) != NULL) {
-        result = ph_user_is_in_directory(op->admin->accounts, from, &is_in_directory, op->err);
-        result = result == PH_ENOTFOUND ? PH_OK : result;
-    }
-    /* An interrupted rename that the directory started can still be completed, and an account whose entry is gone is ours. */
-    if (is_in_directory &&
-        ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), from, NULL) == PH_OK) {
-        result = ph_user_check_current(op->admin->accounts, from, op->err);
-        if (result != PH_ENOTFOUND) {
-            return result == PH_OK ? ph_fail(op->err, PH_EDENIED,
-                                             "the user is in the directory: change the address there")
-                                   : result;
-        }
-        result = PH_OK;
+    bool was_linked = false;
+    PH_TRY(take_name(op, "user", &from));
+    PH_TRY(take_name(op, "address", &to));
+    const struct ph_id user = ph_op_id_of(op, from);
+    PH_TRY(ph_domains_check_together(op->admin->accounts, from, to, op->err));
+    PH_TRY(ph_op_journal_check_caller(op, from));
+    PH_TRY(check_not_in_directory(op, user, from, &was_linked));
+    /* A local alias would hide the directory entry that has the old address now. */
+    const bool keeps_old_address = !was_linked && !ph_op_flag(op, "no-alias");
+    if (ph_op_flag(op, "no-alias") && ph_op_is_postmaster_name(op, user)) {
+        return ph_fail(
+            op->err, PH_EDENIED,
+            "%.120s gets the mail for postmaster: keep the old address, or change smtp.postmaster first",
+            ph_arena_strdup(&op->arena, from));
     }
     const bool is_dry = ph_op_flag(op, "dry-run");
     ph_op_add_notice(op, is_dry ? "Dry run; nothing was changed." : NULL);
-    PH_TRY(result);
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    const struct ph_id present = ph_user_id(op->admin->accounts, from);
+    if (!ph_id_eq(present, user) && ph_user_check(op->admin->accounts, present, NULL) == PH_OK) {
+        return ph_fail(op->err, PH_ECONFLICT,
+                       "%.160s became another account during the command: check it, and repeat the command",
+                       ph_arena_strdup(&op->arena, from));
+    }
     PH_TRY(ph_op_report_rename(op, from, to));
     if (is_dry) {
         return ph_user_rename_check(op->admin, from, to, op->err);
     }
-    /* A local alias would hide the directory entry that has the old address now. */
-    const bool keeps_old_address = !is_in_directory && !ph_op_flag(op, "no-alias");
-    const char *postmaster = !keeps_old_address ? ph_op_postmaster_address(op, from) : NULL;
+    const char *postmaster = !keeps_old_address ? ph_op_postmaster_address(op, user) : NULL;
     PH_TRY(ph_op_rename_with_warning(op, from, to, keeps_old_address));
-    ph_op_warn_of_lost_postmaster(op, postmaster, to);
+    ph_op_warn_of_lost_postmaster(op, postmaster, user);
     return PH_OK;
 }
 
@@ -411,7 +429,7 @@ static void report(struct ph_operation *op, bool is_revoked)
     json_object_set_new(op->result, "notice", json_string(ph_buf_cstr(&text)));
 }
 
-static int list_or_revoke(struct ph_operation *op, struct ph_bytes user, bool revokes)
+static int list_or_revoke(struct ph_operation *op, struct ph_id user, bool revokes)
 {
     struct ph_account_job job = ph_op_account_job(op, user);
     job.is_dry_run = !revokes;
@@ -422,7 +440,7 @@ static int list_or_revoke(struct ph_operation *op, struct ph_bytes user, bool re
     return revokes ? ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err) : PH_OK;
 }
 
-int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user)
+int ph_op_after_new_password(struct ph_operation *op, struct ph_id user)
 {
     const int result = list_or_revoke(op, user, ph_op_flag(op, "revoke-tokens"));
     if (result != PH_OK) {
@@ -434,7 +452,7 @@ int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user)
 
 int ph_op_user_revoke_tokens(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     PH_TRY(ph_op_settled_user(op, &user));
     return list_or_revoke(op, user, true);
 }

@@ -54,8 +54,9 @@ static unsigned clear(struct ph_operation *op, struct ph_bytes name)
     unsigned count = ph_throttle_clear(throttle, NULL, name);
     struct ph_bytes user = {0};
     if (name.len > 0 &&
-        ph_user_canonical(op->admin->accounts, ph_user_address(op->admin->accounts, name, &op->arena),
-                          &op->arena, &user, NULL) == PH_OK) {
+        ph_user_canonical(op->admin->accounts,
+                          ph_user_address(op->admin->accounts, ph_op_id_of(op, name), &op->arena), &op->arena,
+                          &user, NULL) == PH_OK) {
         count += ph_throttle_clear(throttle, NULL, user);
     }
     return count;

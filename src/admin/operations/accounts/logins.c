@@ -17,7 +17,7 @@ static json_t *item_of(const struct ph_login_entry *entry)
 
 int ph_op_user_logins(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     PH_LOCAL(ph_login_list_fini) struct ph_login_list list = {0};
     PH_TRY(ph_op_user(op, &user));
     PH_TRY(ph_last_login_list(op->admin->accounts, user, &list, op->err));

@@ -25,7 +25,7 @@ int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op
     if (ph_bytes_find(text, '@') < text.len) {
         out_whose->scope = PH_QUOTA_USER;
         result = ph_address_canonical(text, &op->arena, &out_whose->name, op->err);
-        return result == PH_OK ? ph_user_check(op->admin->accounts, out_whose->name, op->err) : result;
+        return result == PH_OK ? ph_op_find_user(op, out_whose->name, &out_whose->user) : result;
     }
     out_whose->scope = PH_QUOTA_DOMAIN;
     result = ph_domain_canonical(text, &op->arena, &out_whose->name, op->err);
@@ -87,16 +87,17 @@ int ph_op_quota_set(struct ph_operation *op)
         result = ph_fail(op->err, PH_EINVALID, "expected --messages or --bytes");
     }
     if (result == PH_OK && whose.scope == PH_QUOTA_USER) {
-        result = ph_op_claim_settings(op, whose.name, PH_RECORD_QUOTA, json_incref(wanted));
+        result = ph_op_claim_settings(op, whose.user, PH_RECORD_QUOTA, json_incref(wanted));
     }
     for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
         const json_t *given = json_object_get(wanted, limit_names[type]);
         result = given == NULL ? PH_OK
-                               : ph_quota_set(op->admin->mailboxes, &administrator, whose.scope, whose.name,
+                               : ph_quota_set(op->admin->mailboxes, &administrator, whose.scope,
+                                              whose.scope == PH_QUOTA_USER ? whose.user.text : whose.name,
                                               type, json_is_null(given) ? NULL : &max[type], op->err);
     }
     if (result == PH_OK && whose.scope == PH_QUOTA_USER) {
-        ph_counts_prepare(op->admin->mailboxes, whose.name); /* so that the next RCPT need not count */
+        ph_counts_prepare(op->admin->mailboxes, whose.user); /* so that the next RCPT need not count */
     }
     json_decref(wanted);
     return result;
@@ -132,7 +133,7 @@ static bool is_of_site(struct ph_operation *op, const struct ph_quota_limit_row 
         !ph_account_state_is_used(ph_accounts_states(op->admin->accounts), PH_RULE_AUTHOR)) {
         return true;
     }
-    const struct ph_account_job job = ph_op_account_job(op, row->name);
+    const struct ph_account_job job = ph_op_account_job(op, ph_id_stored(row->name));
     const char *value =
         row->max == PH_QUOTA_UNLIMITED ? "none" : ph_arena_printf(&op->arena, "%lld", (long long)row->max);
     return ph_account_author(&job, ph_arena_printf(&op->arena, "quota_%s", limit_names[row->type]), value) ==
@@ -142,10 +143,13 @@ static bool is_of_site(struct ph_operation *op, const struct ph_quota_limit_row 
 static int each_limit(const struct ph_quota_limit_row *row, void *ctx)
 {
     struct listing *listing = ctx;
-    if (row->scope != PH_QUOTA_GLOBAL && !ph_op_covers(listing->op->request, row->name)) {
+    const bool is_user = row->scope == PH_QUOTA_USER;
+    const struct ph_bytes shown = is_user ? ph_op_address(listing->op, ph_id_stored(row->name)) : row->name;
+    if ((is_user && !ph_user_is_current(listing->op->admin->accounts, ph_id_stored(row->name))) ||
+        (row->scope != PH_QUOTA_GLOBAL && !ph_op_covers(listing->op->request, shown))) {
         return PH_OK;
     }
-    json_t *name = row->scope == PH_QUOTA_GLOBAL ? json_string("all") : ph_op_string(row->name);
+    json_t *name = row->scope == PH_QUOTA_GLOBAL ? json_string("all") : ph_op_string(shown);
     int result = PH_OK;
     if (listing->item != NULL && !json_equal(json_object_get(listing->item, "name"), name)) {
         result = put_item(listing);
@@ -201,12 +205,9 @@ int ph_op_quota_limits(struct ph_operation *op)
     if (result != PH_OK) {
         return result;
     }
-    /* A domain is asked for by an address in it that nobody has. */
-    struct ph_bytes user = whose.scope != PH_QUOTA_DOMAIN
-                               ? whose.name
-                               : ph_bytes_str(ph_arena_printf(&op->arena, "@%.*s", (int)whose.name.len,
-                                                              (const char *)whose.name.ptr));
-    result = ph_store_quota_limits_get(op->admin->db, user, limits, op->err);
+    result = whose.scope == PH_QUOTA_USER
+                 ? ph_quota_read_limits(op->admin->mailboxes, whose.user, limits, op->err)
+                 : ph_store_quota_limits_get(op->admin->db, PH_NO_ID, whose.name, limits, op->err);
     for (unsigned i = whose.scope; result == PH_OK && i < PH_QUOTA_SCOPE_COUNT; i++) {
         json_object_set_new(op->result, scopes[i], limits_of(&limits[i]));
     }
@@ -215,20 +216,20 @@ int ph_op_quota_limits(struct ph_operation *op)
 
 /* ---- quota show ---- */
 
-json_t *ph_op_quota_item(struct ph_bytes user, const struct ph_quota *quota)
+json_t *ph_op_quota_item(struct ph_bytes address, const struct ph_quota *quota)
 {
-    return json_pack("{s:o, s:I, s:o, s:I, s:o, s:i}", "user", ph_op_string(user), "messages",
+    return json_pack("{s:o, s:I, s:o, s:I, s:o, s:i}", "user", ph_op_string(address), "messages",
                      (json_int_t)quota->usage.messages, "messages_max", limit(quota->max[PH_QUOTA_MESSAGES]),
                      "bytes", (json_int_t)quota->usage.octets, "bytes_max",
                      limit(quota->max[PH_QUOTA_OCTETS]), "percent", (int)ph_quota_percent(quota));
 }
 
-static int show_user(struct ph_bytes user, void *ctx)
+static int show_user(struct ph_id user, void *ctx)
 {
     struct ph_operation *op = ctx;
     struct ph_quota quota;
     int result = ph_quota_get(op->admin->mailboxes, &administrator, user, &quota, op->err);
-    return result == PH_OK ? ph_op_item(op, ph_op_quota_item(user, &quota)) : result;
+    return result == PH_OK ? ph_op_item(op, ph_op_quota_item(ph_op_address(op, user), &quota)) : result;
 }
 
 int ph_op_quota_show(struct ph_operation *op)
@@ -242,6 +243,6 @@ int ph_op_quota_show(struct ph_operation *op)
     if (result != PH_OK) {
         return result;
     }
-    return whose.scope == PH_QUOTA_USER ? show_user(whose.name, op)
+    return whose.scope == PH_QUOTA_USER ? show_user(whose.user, op)
                                         : ph_op_each_user(op, whose.name, PH_BYTES(""), show_user);
 }

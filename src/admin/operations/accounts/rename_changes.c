@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What names an account follows it. What names its address or its domain does not, so a rule of that kind ends unless the new name has
- * an equal one. The rules that begin are found the same way, with the two names exchanged.
+ * What holds the id of an account follows it. A pattern for its address, or a rule of its domain, does not, so a rule of that kind ends unless the new name has
+ * an equal one. The rules that begin are found the same way, with the two names exchanged. The rules
+ * for the id that the new address had end with that id.
  *
  * A domain takes its rules along. Only those end that name it as a sender, and only those begin that the new name has already.
  */
@@ -116,7 +117,7 @@ static void note_rule(const struct comparison *c, const struct ph_rule_type *typ
     struct ph_operation *op = c->op;
     const struct ph_bytes owner =
         ph_term_name(op->admin->accounts, ph_rule_owner(type->kind, rule), &op->arena);
-    if (ph_op_covers(op->request, owner)) {
+    if (owner.len > 0 && ph_op_covers(op->request, owner)) {
         ph_op_add_text(c->texts, ph_op_describe_rule(op, type, rule));
     }
 }
@@ -138,10 +139,15 @@ static void compare_rule(const struct comparison *c, const struct ph_rule_type *
 static void compare_user_rules(const struct comparison *c, const struct ph_rule_type *type, unsigned part)
 {
     const struct ph_rule_job job = ph_op_rule_job(c->op);
-    const bool is_copied = c->is_ending && (type->fields[part].events & PH_ACCOUNT_RENAME_FIRST) != 0;
-    for (const struct ph_rule *rule = ph_rules_with(&job, type->kind, part, c->name);
-         rule != NULL && !is_copied; rule = rule->next) {
+    for (const struct ph_rule *rule = ph_rules_with(&job, type->kind, part, c->name); rule != NULL;
+         rule = rule->next) {
         compare_rule(c, type, rule, part, c->other, false);
+    }
+    const struct ph_id replaced = ph_user_id(c->op->admin->accounts, c->other);
+    const struct ph_bytes term = (part == PH_RULE_KEY ? ph_term_group : ph_term_holder)(replaced, job.arena);
+    for (const struct ph_rule *rule = c->is_ending ? ph_rules_with(&job, type->kind, part, term) : NULL;
+         rule != NULL; rule = rule->next) {
+        note_rule(c, type, rule);
     }
     for (const struct ph_rule *rule = ph_rules_with(&job, type->kind, part, ph_term_domain(c->name));
          rule != NULL && type->kind != PH_RULE_ROUTE; rule = rule->next) {
@@ -158,7 +164,7 @@ static void compare_domain_rules(const struct comparison *c, const struct ph_rul
     for (const struct ph_rule *rule = ph_rules_of(op->admin->accounts, type->kind, PH_BYTES(""), &op->arena);
          rule != NULL && !(is_moved && c->is_ending); rule = rule->next) {
         const struct ph_bytes term = ph_rule_term(rule, part);
-        if (!ph_bytes_starts(term, PH_BYTES("u:")) && ph_bytes_eq(ph_term_domain(term), c->name) &&
+        if (!ph_id_is_set(ph_term_id(term)) && ph_bytes_eq(ph_term_domain(term), c->name) &&
             !is_domain_setting(type, rule)) {
             const struct ph_bytes local = ph_bytes_first(term, term.len - c->name.len);
             compare_rule(c, type, rule, part, ph_address_join(local, ph_domain_of(c->other), &op->arena),
@@ -186,7 +192,7 @@ static bool is_in_force(struct ph_operation *op, enum ph_account_state kind, con
     }
     for (unsigned setting = 0; setting < PH_SETTING_COUNT; setting++) {
         if (ph_bytes_eq(rule->key, ph_bytes_str(ph_settings[setting].name))) {
-            return ph_bytes_eq(ph_policy_get(accounts, setting, PH_BYTES(""), name, &op->arena), rule->value);
+            return ph_bytes_eq(ph_policy_get(accounts, setting, PH_NO_ID, name, &op->arena), rule->value);
         }
     }
     return true;
@@ -204,16 +210,16 @@ static void compare_site_rules(const struct comparison *c, enum ph_account_state
     }
 }
 
-/* USER is the old name, whose own limit takes the place of the domain's. */
-static int compare_quotas(const struct comparison *c, struct ph_bytes user)
+/* The own limit of USER, who is not set for a domain, takes the place of the domain's. */
+static int compare_quotas(const struct comparison *c, struct ph_id user)
 {
     struct ph_operation *op = c->op;
     const struct ph_bytes names[] = {c->name, c->other};
     struct ph_quota_limits limits[2][PH_QUOTA_SCOPE_COUNT] = {0};
     for (size_t i = 0; i < 2; i++) {
-        PH_TRY(ph_store_quota_limits_get(op->admin->db, names[i], limits[i], op->err));
+        PH_TRY(ph_store_quota_limits_get(op->admin->db, user, ph_domain_of(names[i]), limits[i], op->err));
     }
-    const struct ph_quota_limits *own = &limits[ph_bytes_eq(user, c->name) ? 0 : 1][PH_QUOTA_USER];
+    const struct ph_quota_limits *own = &limits[0][PH_QUOTA_USER];
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
         const unsigned scope = limits[0][PH_QUOTA_DOMAIN].is_set[type] ? PH_QUOTA_DOMAIN : PH_QUOTA_GLOBAL;
         const struct ph_quota_limits *one = &limits[0][scope];
@@ -242,7 +248,7 @@ static int compare_domains(const struct comparison *c)
     struct ph_accounts *accounts = op->admin->accounts;
     const struct ph_bytes domain = ph_domain_of(c->name);
     const struct ph_bytes other = ph_domain_of(c->other);
-    for (const struct ph_legal_hold *hold = ph_holds_of(accounts, domain, &op->arena);
+    for (const struct ph_legal_hold *hold = ph_holds_of_domain(accounts, domain, &op->arena);
          hold != NULL && !c->is_ending; hold = hold->next) {
         if (!ph_holds_has_domain(accounts, other, hold->id)) {
             ph_op_add_text(c->texts, ph_arena_printf(&op->arena, "hold %s %s", text_of(op, domain),
@@ -252,7 +258,8 @@ static int compare_domains(const struct comparison *c)
     if (ph_domain_is_suspended(accounts, domain) && !ph_domain_is_suspended(accounts, other)) {
         ph_op_add_text(c->texts, ph_arena_printf(&op->arena, "suspension of %s", text_of(op, domain)));
     }
-    PH_TRY(compare_quotas(c, c->is_ending ? c->name : c->other));
+    PH_TRY(
+        compare_quotas(c, is_of_domain(c) ? PH_NO_ID : ph_op_id_of(op, c->is_ending ? c->name : c->other)));
     if (is_of_domain(c)) {
         return PH_OK;
     }

@@ -32,37 +32,41 @@ int ph_op_support_grant(struct ph_operation *op)
     if (json_object_get(op->request->arguments, "to") == NULL) {
         return ph_fail(op->err, PH_EINVALID, "--to is required: name the administrator");
     }
-    PH_TRY(ph_op_user_name(op, "to", &grant.administrator));
+    struct ph_bytes administrator = {0};
+    PH_TRY(ph_op_user_name(op, "to", &administrator));
     PH_TRY(ph_op_reason(op, "the access is needed", &grant.reason));
     PH_TRY(read_expiry(op, &grant.until_ms));
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
     PH_TRY(ph_op_settled_user(op, &grant.user));
+    grant.administrator = ph_op_id_of(op, administrator);
     PH_TRY(ph_support_check_role(accounts, grant.user, grant.administrator, op->err));
     PH_TRY(ph_support_put(accounts, &grant, op->err));
-    json_object_update_new(op->result, ph_support_item(&grant));
+    json_object_update_new(op->result, ph_support_item(accounts, &grant));
     return PH_OK;
 }
 
 int ph_op_support_list(struct ph_operation *op)
 {
-    struct ph_bytes user = PH_BYTES("");
+    struct ph_id user = {0};
     int result = ph_account_learn_changes(op->admin, op->err);
     if (result == PH_OK && json_object_get(op->request->arguments, "user") != NULL) {
         result = ph_op_user(op, &user);
     }
     for (const struct ph_support_grant *grant = ph_support_list(op->admin->accounts, user, &op->arena);
          result == PH_OK && grant != NULL; grant = grant->next) {
-        result = ph_op_covers(op->request, grant->user) ? ph_op_item(op, ph_support_item(grant)) : PH_OK;
+        result = ph_op_covers(op->request, ph_op_address(op, grant->user))
+                     ? ph_op_item(op, ph_support_item(op->admin->accounts, grant))
+                     : PH_OK;
     }
     return result;
 }
 
 int ph_op_support_revoke(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes administrator = {0};
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
     PH_TRY(ph_op_user(op, &user));
     PH_TRY(ph_op_user_name(op, "who", &administrator));
-    return ph_support_revoke(op->admin->accounts, user, administrator, op->err);
+    return ph_support_revoke(op->admin->accounts, user, ph_op_id_of(op, administrator), op->err);
 }

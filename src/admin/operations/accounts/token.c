@@ -8,30 +8,32 @@
 
 enum { DAYS = 365, DAYS_MAX = 36500 };
 
-static int take_user(struct ph_operation *op, struct ph_bytes scopes, struct ph_bytes *user)
+static int take_user(struct ph_operation *op, struct ph_bytes scopes, struct ph_bytes address,
+                     struct ph_id *out_user)
 {
     if (scopes.len > 0) {
         return ph_fail(op->err, PH_EINVALID,
                        "a user token cannot have scopes: it gives access to that user's mail only");
     }
-    int result = ph_address_canonical(*user, &op->arena, user, op->err);
-    return result == PH_OK ? ph_user_check(op->admin->accounts, *user, op->err) : result;
+    int result = ph_address_canonical(address, &op->arena, &address, op->err);
+    return result == PH_OK ? ph_op_find_user(op, address, out_user) : result;
 }
 
 int ph_op_token_create(struct ph_operation *op)
 {
     struct ph_token_options options = {0};
     struct ph_bytes scopes = {0};
+    struct ph_bytes address = {0};
     char text[PH_TOKEN_TEXT_MAX];
     int result = ph_op_text(op, "name", &options.name);
     if (result == PH_OK) {
-        result = ph_op_text_or(op, "user", PH_BYTES(""), &options.user);
+        result = ph_op_text_or(op, "user", PH_BYTES(""), &address);
     }
     if (result == PH_OK) {
-        result = ph_op_text_or(op, "scope", options.user.len == 0 ? PH_BYTES("read") : PH_BYTES(""), &scopes);
+        result = ph_op_text_or(op, "scope", address.len == 0 ? PH_BYTES("read") : PH_BYTES(""), &scopes);
     }
-    if (result == PH_OK && options.user.len > 0) {
-        result = take_user(op, scopes, &options.user);
+    if (result == PH_OK && address.len > 0) {
+        result = take_user(op, scopes, address, &options.user);
     } else if (result == PH_OK) {
         result = ph_token_scopes_parse(scopes, &options.scopes, op->err);
     }
@@ -39,7 +41,7 @@ int ph_op_token_create(struct ph_operation *op)
         result = ph_op_granted_domains(op, &options.domains);
     }
     if (result == PH_OK && options.domains.len > 0 &&
-        (options.user.len > 0 || (options.scopes & PH_TOKEN_MIRROR) != 0)) {
+        (address.len > 0 || (options.scopes & PH_TOKEN_MIRROR) != 0)) {
         result = ph_fail(op->err, PH_EINVALID, "--domain cannot be used with --user or the scope mirror");
     }
     if (result == PH_OK) {

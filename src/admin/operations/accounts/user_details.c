@@ -9,7 +9,7 @@
 #include "mailbox/counts/counts.h"
 
 /* Returns the first state that applies. A closed account is suspended too. */
-static const char *state_of(struct ph_accounts *accounts, struct ph_bytes user)
+static const char *state_of(struct ph_accounts *accounts, struct ph_id user)
 {
     static const struct {
         enum ph_account_state state;
@@ -17,7 +17,7 @@ static const char *state_of(struct ph_accounts *accounts, struct ph_bytes user)
     } states[] = {
         {PH_ACCOUNT_CLOSED, "closed"}, {PH_ACCOUNT_SUSPENDED, "suspended"}, {PH_ACCOUNT_SHARED, "shared"}};
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
-        if (ph_account_state_get(ph_accounts_states(accounts), states[i].state, user, NULL, NULL)) {
+        if (ph_account_state_get(ph_accounts_states(accounts), states[i].state, user.text, NULL, NULL)) {
             return states[i].name;
         }
     }
@@ -25,7 +25,7 @@ static const char *state_of(struct ph_accounts *accounts, struct ph_bytes user)
 }
 
 /* The listing has read a whole page of names before it calls this, so other statements may run. */
-static int describe(struct ph_bytes user, void *ctx)
+static int describe(struct ph_id user, void *ctx)
 {
     struct ph_operation *op = ctx;
     PH_LOCAL_ARENA(arena);
@@ -34,7 +34,7 @@ static int describe(struct ph_bytes user, void *ctx)
     PH_TRY(ph_last_login_get(op->admin->accounts, user, &arena, &login, op->err));
     PH_TRY(ph_counts_usage(op->admin->mailboxes, user, &usage, NULL, op->err));
     return ph_op_item(op,
-                      json_pack("{s:o, s:s, s:I, s:I, s:o}", "user", ph_op_string(user), "state",
+                      json_pack("{s:o, s:s, s:I, s:I, s:o}", "user", ph_op_address_json(op, user), "state",
                                 state_of(op->admin->accounts, user), "messages", (json_int_t)usage.messages,
                                 "bytes", (json_int_t)usage.octets, "last_login",
                                 login.unix_ms == 0 ? json_null() : ph_op_date((int64_t)login.unix_ms)));

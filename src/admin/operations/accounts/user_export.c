@@ -5,6 +5,7 @@
 #include "auth/credential/second_factor.h"
 #include "auth/password/user_import.h"
 #include "base/local.h"
+#include "mailbox/user/quota.h"
 
 struct listing {
     struct ph_operation *op;
@@ -21,7 +22,7 @@ static json_t *limit_of(const struct ph_quota_limits *limits, enum ph_quota_type
                                                    : json_integer((json_int_t)limits->max[type]);
 }
 
-static int export_user(struct ph_bytes user, void *ctx)
+static int export_user(struct ph_id user, void *ctx)
 {
     struct listing *listing = ctx;
     struct ph_operation *op = listing->op;
@@ -39,12 +40,12 @@ static int export_user(struct ph_bytes user, void *ctx)
         return PH_OK;
     }
     PH_TRY(ph_user_display_name(op->admin->accounts, user, &listing->arena, &display_name, op->err));
-    PH_TRY(ph_store_quota_limits_get(op->admin->db, user, limits, op->err));
+    PH_TRY(ph_quota_read_limits(op->admin->mailboxes, user, limits, op->err));
     const struct ph_credential_text text = ph_credential_format(&row, &listing->arena);
     const struct ph_login_limits login = ph_access_limits(op->admin->accounts, user, &listing->arena);
     const enum ph_second_factor factor = ph_second_factor_of(op->admin->accounts, user);
     return ph_op_item(op, json_pack("{s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:s, s:s, s:s}", "user",
-                                    ph_op_string(user), "password", ph_op_string(text.password),
+                                    ph_op_address_json(op, user), "password", ph_op_string(text.password),
                                     "display_name", ph_op_string(display_name), "suspended",
                                     ph_user_is_suspended(op->admin->accounts, user), "quota_bytes",
                                     limit_of(&limits[PH_QUOTA_USER], PH_QUOTA_OCTETS), "quota_messages",

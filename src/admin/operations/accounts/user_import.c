@@ -35,7 +35,8 @@ struct user {
     const json_t *entry;
     struct ph_arena arena;
     struct ph_error error; /* code PH_OK: the entry is good so far */
-    struct ph_user_row row;
+    struct ph_bytes address;
+    struct ph_user_row row; /* a new user gets the final id once the name is claimed */
     struct ph_user_row stored;
     struct ph_bytes plain;
     struct ph_login_limits login;
@@ -68,8 +69,8 @@ static int check_new(struct ph_accounts *accounts, struct user *user)
 {
     struct ph_bytes local;
     struct ph_bytes domain;
-    const int result = ph_user_check_new(accounts, user->row.name, &user->error);
-    if (result == PH_ENOTFOUND && ph_address_split(user->row.name, &local, &domain)) {
+    const int result = ph_user_check_new(accounts, user->address, &user->error);
+    if (result == PH_ENOTFOUND && ph_address_split(user->address, &local, &domain)) {
         const char *name = ph_arena_strdup(&user->arena, domain);
         return ph_fail(&user->error, result, "domain %s does not exist: run posthouse domain add %s", name,
                        name);
@@ -106,18 +107,15 @@ static int check_user(const struct ph_admin *admin, struct user *user)
                                             text_of(user, "scram")};
     struct ph_error *err = &user->error;
     user->has_password = text.password.len > 0;
-    PH_TRY(ph_address_canonical(text_of(user, "user"), &user->arena, &user->row.name, err));
-    PH_TRY(ph_address_respell(admin->accounts, &user->row.name, &user->arena, err));
+    PH_TRY(ph_address_canonical(text_of(user, "user"), &user->arena, &user->address, err));
+    PH_TRY(ph_address_respell(admin->accounts, &user->address, &user->arena, err));
+    user->row.id = ph_user_id(admin->accounts, user->address);
     PH_TRY(ph_display_name_check(text_of(user, "display_name"), err));
     PH_TRY(check_restrictions(user));
     if (user->has_password) {
         PH_TRY(ph_credential_parse(admin->accounts, &text, &user->arena, &user->row, &user->plain, err));
     }
-    /* The rename would discard a new password or a suspension of the old name. */
-    if (ph_account_check_not_moving(ph_accounts_states(admin->accounts), user->row.name, err) != PH_OK) {
-        return ph_fail(err, PH_ECONFLICT, "%s", err->text);
-    }
-    const int result = ph_store_user_get(admin->db, user->row.name, &user->arena, &user->stored, err);
+    const int result = ph_store_user_get(admin->db, user->row.id, &user->arena, &user->stored, err);
     user->exists = result == PH_OK;
     if (user->exists && ph_bytes_eq(user->stored.alg, PH_BYTES("ldap"))) {
         return ph_fail(err, PH_ECONFLICT, "the user comes from the LDAP directory: change it there");
@@ -133,7 +131,8 @@ static void hash_user(unsigned number, void *ctx)
     if (user->error.code != PH_OK || !user->has_password) {
         return;
     }
-    user->is_same_password = user->exists && ph_credential_matches(&user->stored, &user->row, user->plain);
+    user->is_same_password = user->exists && ph_credential_matches(batch->op->admin->accounts, &user->stored,
+                                                                   &user->row, user->plain);
     const bool is_needed = !user->exists || (batch->is_update && !user->is_same_password);
     if (user->plain.len > 0 && is_needed && !batch->is_dry_run) {
         user->error.code = ph_user_hash_password(batch->op->admin->accounts, user->plain, &user->arena,
@@ -181,15 +180,15 @@ static void add_warning(struct user *user, const char *warning)
  * two hashes of one password can differ, and a replaced hash is gone. */
 static bool may_be_stolen_password(struct ph_accounts *accounts, const struct user *user)
 {
-    return ph_valid_after_get(accounts, user->row.name) != 0 &&
-           !(user->plain.len > 0 && ph_valid_after_has_old_password(accounts, user->row.name));
+    return ph_valid_after_get(accounts, user->row.id) != 0 &&
+           !(user->plain.len > 0 && ph_valid_after_has_old_password(accounts, user->row.id));
 }
 
 static int put_password(const struct batch *batch, struct user *user, struct ph_plan *plan)
 {
     const struct ph_admin *admin = batch->op->admin;
     if (user->exists && user->has_password && !user->is_same_password &&
-        ph_valid_after_is_old_hash(admin->accounts, user->row.name, user->row.password)) {
+        ph_valid_after_is_old_hash(admin->accounts, user->row.id, user->row.password)) {
         add_warning(user, "the password is not set, because it is the one from before the lockdown");
         return PH_OK;
     }
@@ -207,11 +206,11 @@ static int put_password(const struct batch *batch, struct user *user, struct ph_
     if (!user->exists) {
         return ph_user_plan_add(admin->accounts, &user->row, plan, &user->error);
     }
-    PH_TRY(ph_user_check_local_password(admin->accounts, user->row.name, &user->error));
+    PH_TRY(ph_user_check_local_password(admin->accounts, user->row.id, &user->error));
     const int result = ph_store_user_set_password(admin->db, &user->row, &user->arena, &user->error);
-    ph_auth_forget(admin->auth, user->row.name);
+    ph_auth_forget(admin->auth, user->row.id);
     return result == PH_OK
-               ? ph_access_end_sessions(admin->auth, user->row.name, PH_SESSIONS_EXCEPT_HTTP, &user->error)
+               ? ph_access_end_sessions(admin->auth, user->row.id, PH_SESSIONS_EXCEPT_HTTP, &user->error)
                : result;
 }
 
@@ -220,25 +219,25 @@ static int put_suspension(const struct batch *batch, struct user *user)
     struct ph_accounts *accounts = batch->op->admin->accounts;
     const json_t *wanted = json_object_get(user->entry, "suspended");
     if ((user->exists && !json_is_boolean(wanted)) ||
-        json_is_true(wanted) == ph_user_is_suspended(accounts, user->row.name)) {
+        json_is_true(wanted) == ph_user_is_suspended(accounts, user->row.id)) {
         return PH_OK;
     }
     const char *objection = user->exists && json_is_false(wanted)
-                                ? ph_valid_after_resume_objection(accounts, user->row.name)
+                                ? ph_valid_after_resume_objection(accounts, user->row.id)
                                 : NULL;
     if (objection != NULL) {
         add_warning(user, ph_arena_printf(&user->arena, "the user stays suspended, because %s", objection));
         return PH_OK;
     }
     return may_write(batch, user, true, "suspended state")
-               ? ph_user_set_suspended(accounts, user->row.name, json_is_true(wanted), &user->error)
+               ? ph_user_set_suspended(accounts, user->row.id, json_is_true(wanted), &user->error)
                : PH_OK;
 }
 
 static int put_login_limits(const struct batch *batch, struct user *user)
 {
     const struct ph_admin *admin = batch->op->admin;
-    struct ph_login_limits limits = ph_access_limits(admin->accounts, user->row.name, &user->arena);
+    struct ph_login_limits limits = ph_access_limits(admin->accounts, user->row.id, &user->arena);
     const struct {
         const char *key;
         struct ph_bytes wanted;
@@ -253,9 +252,9 @@ static int put_login_limits(const struct batch *batch, struct user *user)
             is_changed = true;
         }
     }
-    PH_TRY(is_changed ? ph_access_set_limits(admin->accounts, user->row.name, &limits, &user->error) : PH_OK);
+    PH_TRY(is_changed ? ph_access_set_limits(admin->accounts, user->row.id, &limits, &user->error) : PH_OK);
     return is_changed && user->exists
-               ? ph_access_end_sessions(admin->auth, user->row.name, PH_SESSIONS_ALL, &user->error)
+               ? ph_access_end_sessions(admin->auth, user->row.id, PH_SESSIONS_ALL, &user->error)
                : PH_OK;
 }
 
@@ -264,12 +263,12 @@ static int put_second_factor(const struct batch *batch, struct user *user)
 {
     const struct ph_admin *admin = batch->op->admin;
     if (user->factor == PH_SECOND_FACTOR_NONE ||
-        (user->exists && ph_second_factor_of(admin->accounts, user->row.name) != PH_SECOND_FACTOR_NONE) ||
+        (user->exists && ph_second_factor_of(admin->accounts, user->row.id) != PH_SECOND_FACTOR_NONE) ||
         !may_write(batch, user, true, "lack of a second factor")) {
         return PH_OK;
     }
-    PH_TRY(ph_second_factor_set(admin->accounts, user->row.name, user->factor, &user->error));
-    return user->exists ? ph_second_factor_end_sessions(admin->auth, user->row.name, &user->error) : PH_OK;
+    PH_TRY(ph_second_factor_set(admin->accounts, user->row.id, user->factor, &user->error));
+    return user->exists ? ph_second_factor_end_sessions(admin->auth, user->row.id, &user->error) : PH_OK;
 }
 
 static int put_display_name(const struct batch *batch, struct user *user, struct ph_plan *plan)
@@ -277,11 +276,11 @@ static int put_display_name(const struct batch *batch, struct user *user, struct
     const struct ph_bytes wanted = ph_bytes_trim(text_of(user, "display_name"));
     struct ph_bytes stored = {0};
     if (wanted.len > 0 && user->exists) {
-        PH_TRY(ph_user_display_name(batch->op->admin->accounts, user->row.name, &user->arena, &stored,
+        PH_TRY(ph_user_display_name(batch->op->admin->accounts, user->row.id, &user->arena, &stored,
                                     &user->error));
     }
     if (!ph_bytes_eq(wanted, stored) && may_write(batch, user, stored.len > 0, "display name")) {
-        ph_user_plan_display_name(plan, user->row.name, wanted);
+        ph_user_plan_display_name(plan, user->row.id, wanted);
     }
     return PH_OK;
 }
@@ -298,10 +297,12 @@ static int put_limit(const struct batch *batch, struct user *user, enum ph_quota
         json_integer_value(wanted) < 0 ? PH_QUOTA_UNLIMITED : (uint64_t)json_integer_value(wanted);
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
     const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
-    PH_TRY(user->exists ? ph_store_quota_limits_get(db, user->row.name, limits, &user->error) : PH_OK);
+    PH_TRY(user->exists
+               ? ph_quota_read_limits(batch->op->admin->mailboxes, user->row.id, limits, &user->error)
+               : PH_OK);
     if ((!own->is_set[type] || own->max[type] != max) &&
         may_write(batch, user, own->is_set[type], limit_keys[type])) {
-        ph_store_limit_set(db, plan, PH_QUOTA_USER, user->row.name, type, &max);
+        ph_store_limit_set(db, plan, PH_QUOTA_USER, user->row.id.text, type, &max);
         user->new_limits.is_set[type] = true;
         user->new_limits.max[type] = max;
     }
@@ -311,6 +312,9 @@ static int put_limit(const struct batch *batch, struct user *user, enum ph_quota
 static int plan_user(const struct batch *batch, struct user *user, struct ph_plan *plan)
 {
     ph_plan_init(plan, &user->arena);
+    if (!user->exists) {
+        user->row.id = ph_user_id(batch->op->admin->accounts, user->address);
+    }
     PH_TRY(put_login_limits(batch, user));
     PH_TRY(put_second_factor(batch, user));
     PH_TRY(put_password(batch, user, plan));
@@ -330,8 +334,8 @@ static int announce_limits(const struct batch *batch)
         const struct user *user = &batch->users[i];
         for (unsigned type = 0; user->error.code == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
             if (user->new_limits.is_set[type]) {
-                return ph_quota_set(batch->op->admin->mailboxes, &access, PH_QUOTA_USER, user->row.name, type,
-                                    &user->new_limits.max[type], batch->op->err);
+                return ph_quota_set(batch->op->admin->mailboxes, &access, PH_QUOTA_USER, user->row.id.text,
+                                    type, &user->new_limits.max[type], batch->op->err);
             }
         }
     }
@@ -368,7 +372,7 @@ static int write_all(struct batch *batch)
         struct user *user = &batch->users[i];
         if (user->plan != NULL) {
             const int result = results[user->plan - plans];
-            ph_user_added(op->admin->accounts, user->row.name);
+            ph_user_added(op->admin->accounts, user->row.id);
             ph_fail(&user->error, result, "%s",
                     result == PH_ECONFLICT ? "the user or its domain was changed during the import"
                                            : user->plan->error.text);
@@ -381,7 +385,7 @@ static int write_all(struct batch *batch)
 static int add_alias(const struct batch *batch, struct user *user, struct ph_bytes address)
 {
     struct ph_accounts *accounts = batch->op->admin->accounts;
-    struct ph_mapping alias = {.target = user->row.name, .type = PH_MAPPING_ALIAS};
+    struct ph_mapping alias = {.target = user->address, .type = PH_MAPPING_ALIAS, .target_id = user->row.id};
     struct ph_targets targets;
     struct ph_error err = {0};
     int result = ph_address_canonical(address, &user->arena, &alias.source, &err);
@@ -390,7 +394,7 @@ static int add_alias(const struct batch *batch, struct user *user, struct ph_byt
     }
     if (result == PH_OK && !ph_op_is_missing_target(batch->op, alias.source)) {
         result = ph_recipient_expand(accounts, '\0', alias.source, &user->arena, &targets, &err);
-        if (result == PH_OK && targets.count == 1 && ph_bytes_eq(targets.list[0].user, alias.target)) {
+        if (result == PH_OK && targets.count == 1 && ph_id_eq(targets.list[0].user, user->row.id)) {
             return PH_OK;
         }
         result = result == PH_OK ? ph_fail(&err, PH_ECONFLICT, "the address is in use") : result;
@@ -444,7 +448,7 @@ static int report(struct ph_operation *op, struct user *user)
 static int take_place(const struct batch *batch, struct user *user)
 {
     struct ph_accounts *accounts = batch->op->admin->accounts;
-    const struct ph_bytes domain = ph_domain_of(user->row.name);
+    const struct ph_bytes domain = ph_domain_of(user->address);
     const char *key = ph_arena_strdup(&user->arena, ph_customer_of(accounts, domain, &user->arena));
     const json_t *known = json_object_get(batch->free_places, key);
     uint64_t count = (uint64_t)json_integer_value(known);
@@ -461,10 +465,10 @@ static int write_claimed(struct batch *batch)
 {
     struct ph_operation *op = batch->op;
     struct ph_bytes *names = ph_arena_alloc(&op->arena, (batch->count + 1) * sizeof *names);
-    struct ph_user_adding adding = {.job = ph_op_account_job(op, PH_BYTES("")), .names = names};
+    struct ph_user_adding adding = {.job = ph_op_account_job(op, PH_NO_ID), .names = names};
     for (size_t i = 0; i < batch->count; i++) {
         if (batch->users[i].error.code == PH_OK && !batch->users[i].exists) {
-            names[adding.count++] = batch->users[i].row.name;
+            names[adding.count++] = batch->users[i].address;
         }
     }
     int result = ph_user_adding_begin(&adding);
@@ -480,10 +484,11 @@ static void audit(const struct batch *batch, const struct user *user)
 {
     if (user->error.code == PH_OK && user->is_changed && !batch->is_dry_run &&
         ph_op_flag(batch->op, "audit-each")) {
-        json_auto_t *arguments = json_pack("{s:o}", "user", ph_op_string(user->row.name));
+        json_auto_t *arguments = json_pack("{s:o}", "user", ph_op_string(user->address));
         struct ph_admin_request request = *batch->op->request;
         request.operation = "user add";
         request.arguments = arguments;
+        request.account = (struct ph_request_account){user->address, user->row.id};
         ph_audit_record(batch->op->admin, &request, PH_AUDIT_CHANGE, PH_OK);
     }
 }
@@ -493,7 +498,7 @@ static void warn_of_removal(const struct batch *batch, struct user *user)
 {
     struct ph_account_states *states = ph_accounts_states(batch->op->admin->accounts);
     if (!ph_op_flag(batch->op, "audit-each") &&
-        ph_account_state_get(states, PH_ACCOUNT_HOLDERS, user->row.name, NULL, NULL)) {
+        ph_id_is_set(ph_address_row(states, user->address).previous)) {
         add_warning(user, "a user of this name was removed or renamed, and the file adds it again");
     }
 }
@@ -523,8 +528,9 @@ static int run_batch(struct batch *batch)
 
 int ph_op_user_import(struct ph_operation *op)
 {
+    enum { ENTRIES_MAX = 1000 };
     json_t *entries = NULL;
-    int result = ph_op_read_batch(op, &entries);
+    int result = ph_op_read_batch(op, ENTRIES_MAX, &entries);
     struct batch batch = {
         .op = op,
         .is_dry_run = json_is_true(json_object_get(op->request->arguments, "dry-run")),

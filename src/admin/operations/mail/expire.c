@@ -14,7 +14,7 @@ static const uint64_t DAY_MS = UINT64_C(24) * 3600 * 1000;
 
 static int found(const struct ph_expire_found *found, void *ctx, struct ph_error *err)
 {
-    json_t *item = json_pack("{s:o, s:o, s:I, s:I}", "user", ph_op_string(found->user), "mailbox",
+    json_t *item = json_pack("{s:o, s:o, s:I, s:I}", "user", ph_op_address_json(ctx, found->user), "mailbox",
                              ph_op_mailbox_string(ctx, found->mailbox), "messages",
                              (json_int_t)found->messages, "bytes", (json_int_t)found->octets);
     (void)err;
@@ -34,7 +34,7 @@ static void missed_trash(const struct ph_mailbox *mailbox, uint64_t earlier, voi
         ph_op_warn(op, ph_arena_printf(
                            &op->arena,
                            "%s: the rule for \\Trash does not cover the mailbox %s; set a rule for that name",
-                           ph_arena_strdup(&op->arena, mailbox->user), (const char *)name.ptr));
+                           ph_op_address_text(op, mailbox->user), (const char *)name.ptr));
     } else if (earlier == MISSED_NAMED_MAX) {
         ph_op_warn(op, "more users have such a mailbox; preview one user or domain to see them");
     }
@@ -67,7 +67,7 @@ static int read_whose(struct ph_operation *op, struct ph_bytes name, struct ph_e
 {
     struct ph_op_whose whose;
     const int result = ph_op_find_whose(op, name, &whose);
-    options->user = whose.scope == PH_QUOTA_USER ? whose.name : PH_BYTES("");
+    options->user = whose.user;
     options->domain = whose.scope == PH_QUOTA_DOMAIN ? whose.name : PH_BYTES("");
     return result;
 }
@@ -117,9 +117,9 @@ static int report_missing_mailbox(struct ph_operation *op, const struct ph_expir
     const char *name = (const char *)ph_mailbox_name_shown(
                            options->mailbox, ph_mailboxes_separator(op->admin->mailboxes), &op->arena)
                            .ptr;
-    if (options->user.len > 0) {
+    if (ph_id_is_set(options->user)) {
         return ph_fail(op->err, PH_ENOTFOUND, "%.100s has no mailbox %.120s",
-                       ph_arena_strdup(&op->arena, options->user), name);
+                       ph_op_address_text(op, options->user), name);
     }
     ph_op_warn(op, ph_arena_printf(&op->arena, "none of these users has a mailbox %s", name));
     return PH_OK;

@@ -117,7 +117,7 @@ static int see_uses(const struct ph_mailbox *mailbox, void *ctx)
 
 int ph_op_export_mailboxes(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct listing listing = {.op = op, .subscribed = json_object()};
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
@@ -346,7 +346,7 @@ static bool is_wanted(const json_t *only, uint64_t uid, size_t *at)
 
 int ph_op_export_messages(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name = {0};
     struct ph_mailbox mailbox;
     int result = ph_op_user(op, &user);

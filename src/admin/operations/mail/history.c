@@ -5,7 +5,6 @@
  * A single server lists events as it reads them. In a cluster each server knows what happened on it, so the answers are held and
  * sorted (docs/adr/0010-history-of-a-cluster.md).
  */
-#include "account/account_state.h"
 #include "admin/core/subject.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/history_collect.h"
@@ -17,7 +16,7 @@
 
 struct search {
     struct ph_operation *op;
-    struct ph_bytes user;
+    struct ph_bytes address;
     struct ph_op_subject subject;
     struct ph_bytes id; /* of one message; empty: of all */
     struct ph_history_links links;
@@ -27,13 +26,19 @@ struct search {
 
 /* ---- Which events ---- */
 
-/* Reports whether the member KEY is the user's name, or a name that was given up and so may be an earlier one. */
-static bool may_name_user(const struct search *search, const struct ph_history_line *line, const char *key)
+/* Reports whether the members KEY and ID_KEY name the user, whatever the time of the line. */
+static bool may_name_user(const struct search *search, const struct ph_history_line *line, const char *key,
+                          const char *id_key)
 {
     struct ph_bytes name;
-    return ph_history_line_member(line, key, &name) &&
-           (ph_bytes_ieq(name, search->user) ||
-            ph_account_state_get(search->subject.states, PH_ACCOUNT_HOLDERS, name, NULL, NULL));
+    struct ph_bytes id;
+    if (!ph_history_line_member(line, key, &name)) {
+        return false;
+    }
+    (void)ph_history_line_member(line, id_key, &id);
+    return ph_id_is_set(search->subject.user)
+               ? ph_bytes_ieq(id.len > 0 ? id : name, search->subject.user.text)
+               : ph_op_subject_had(&search->subject, name, ph_id_stored(id), UINT64_MAX);
 }
 
 static bool may_concern(void *ctx, const struct ph_history_line *line)
@@ -41,20 +46,22 @@ static bool may_concern(void *ctx, const struct ph_history_line *line)
     const struct search *search = ctx;
     const bool has_id =
         search->id.len == 0 || memmem(line->text.ptr, line->text.len, search->id.ptr, search->id.len) != NULL;
-    return (has_id && (may_name_user(search, line, "user") || may_name_user(search, line, "to_user"))) ||
+    return (has_id && (may_name_user(search, line, "user", "user_id") ||
+                       may_name_user(search, line, "to_user", "to_user_id"))) ||
            ph_history_line_has_id(line, search->links.copies) ||
            ph_history_line_has_id(line, search->links.queued);
 }
 
-static bool names_user(const struct search *search, const json_t *event, const char *key)
+static bool names_user(const struct search *search, const json_t *event, const char *key, const char *id_key)
 {
     const struct ph_bytes name = ph_history_text(event, key);
-    return name.len > 0 && ph_op_subject_had(&search->subject, name, ph_history_time_us(event) + 999, false);
+    return name.len > 0 && ph_op_subject_had(&search->subject, name, ph_history_account(event, id_key),
+                                             ph_history_time_us(event) + 999);
 }
 
 static bool is_about_user(const struct search *search, const json_t *event)
 {
-    return names_user(search, event, "user") || names_user(search, event, "to_user");
+    return names_user(search, event, "user", "user_id") || names_user(search, event, "to_user", "to_user_id");
 }
 
 /* Reports whether EVENT itself has the user and the id. */
@@ -92,7 +99,11 @@ static int take_local(void *ctx, json_t *event)
     }
     ph_history_links_add(&search->links, event);
     search->has_events = true;
-    return search->held == NULL ? ph_op_item(search->op, json_copy(event)) : hold(search, event);
+    if (search->held != NULL) {
+        return hold(search, event);
+    }
+    return ph_op_item(search->op,
+                      ph_op_flag(search->op, "here") ? json_copy(event) : ph_history_shown(event));
 }
 
 /* ---- On other servers ---- */
@@ -101,7 +112,7 @@ static void ask_peers(struct search *search, struct ph_history_peers *peers)
 {
     struct ph_buf path = PH_BUF(4096);
     ph_buf_str(&path, "/users/");
-    ph_uri_encode(search->user, &path);
+    ph_uri_encode(search->address, &path);
     ph_buf_str(&path, "/history?here");
     if (search->id.len > 0) {
         ph_buf_str(&path, "&message=");
@@ -165,7 +176,7 @@ static int list_cluster(struct search *search)
     ph_history_sort(search->held);
     hold_unanswered(search, &peers);
     for (size_t i = 0; result == PH_OK && i < json_array_size(search->held); i++) {
-        result = ph_op_item(search->op, json_incref(json_array_get(search->held, i)));
+        result = ph_op_item(search->op, ph_history_shown(json_array_get(search->held, i)));
     }
     ph_history_peers_fini(&peers);
     return result;
@@ -231,13 +242,13 @@ static int find_copy(const struct search *search, struct ph_bytes id, bool *is_f
     static const struct ph_access administrator = {.is_administrator = true};
     struct ph_operation *op = search->op;
     struct place copy = {.search = search, .text = id};
-    if (ph_uuid_parse(id, &copy.id) != PH_OK) {
-        return PH_OK; /* a damaged line */
+    if (!ph_id_is_set(search->subject.user) || ph_uuid_parse(id, &copy.id) != PH_OK) {
+        return PH_OK; /* only the account id is known, or the line is damaged */
     }
-    int result =
-        ph_mailbox_list(op->admin->mailboxes, &administrator, search->user, look_into, &copy, op->err);
+    int result = ph_mailbox_list(op->admin->mailboxes, &administrator, search->subject.user, look_into, &copy,
+                                 op->err);
     if (result == PH_OK && !copy.is_found) {
-        result = ph_vault_list(op->admin->mailboxes, search->user, look_into_vault, &copy, op->err);
+        result = ph_vault_list(op->admin->mailboxes, search->subject.user, look_into_vault, &copy, op->err);
     }
     *is_found |= copy.is_found;
     return result;
@@ -273,10 +284,10 @@ static int read_arguments(struct ph_operation *op, struct search *search)
     }
     /* A removed user has a history too, so the name need not exist. */
     if (result == PH_OK && ph_uuid_parse(text, &account) != PH_OK) {
-        result = ph_address_canonical(text, &op->arena, &search->user, op->err);
+        result = ph_address_canonical(text, &op->arena, &search->address, op->err);
     }
     search->subject = ph_op_subject_of(op->admin, text, &op->arena);
-    search->user = search->subject.name;
+    search->address = search->subject.name;
     return result == PH_OK ? ph_history_id_argument(op, &search->id) : result;
 }
 
@@ -285,11 +296,12 @@ static int check_is_known(const struct search *search)
 {
     struct ph_operation *op = search->op;
     if (search->has_events || json_array_size(search->held) > 0 ||
-        ph_user_check(op->admin->accounts, search->user, NULL) != PH_ENOTFOUND) {
+        ph_user_find(op->admin->accounts, search->address, &op->arena, &(struct ph_id){0}, NULL) !=
+            PH_ENOTFOUND) {
         return PH_OK;
     }
     return ph_fail(op->err, PH_ENOTFOUND, "no such user, and no history of that name: %.160s",
-                   ph_arena_strdup(&op->arena, search->user));
+                   ph_arena_strdup(&op->arena, search->address));
 }
 
 int ph_op_history(struct ph_operation *op)
@@ -297,7 +309,7 @@ int ph_op_history(struct ph_operation *op)
     struct search search = {.op = op};
     int result = read_arguments(op, &search);
     /* An account that has moved to another domain has taken its history with it. */
-    if (result != PH_OK || !ph_op_covers(op->request, search.user)) {
+    if (result != PH_OK || !ph_op_covers(op->request, search.address)) {
         return result;
     }
     const bool is_local = ph_op_flag(op, "here");

@@ -32,8 +32,9 @@ bool ph_history_is_visible(const struct ph_grant *grant, struct ph_accounts *acc
     const uint64_t at_us = arrival_of(event);
     const struct ph_bytes user = ph_history_text(event, "user");
     if (user.len > 0) {
-        return ph_grant_covers_user_at(grant, accounts, user, at_us) ||
-               ph_grant_covers_user_at(grant, accounts, ph_history_text(event, "to_user"), at_us);
+        return ph_grant_covers_user_at(grant, accounts, user, ph_history_account(event, "user_id"), at_us) ||
+               ph_grant_covers_user_at(grant, accounts, ph_history_text(event, "to_user"),
+                                       ph_history_account(event, "to_user_id"), at_us);
     }
     return ph_grant_covers_at(grant, accounts, ph_history_text(event, "to"), at_us) ||
            ph_grant_covers_at(grant, accounts, ph_history_text(event, "recipient"), at_us);

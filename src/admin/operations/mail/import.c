@@ -27,7 +27,8 @@
  */
 #include "account/address.h"
 #include "account/domain_settings.h"
-#include "account/identity.h"
+#include "account/mapping/groups.h"
+#include "account/mapping/james_mappings.h"
 #include "admin/account/name_claim.h"
 #include "admin/account/user_record.h"
 #include "admin/operations/accounts/lifecycle.h"
@@ -142,7 +143,7 @@ static int send_mailbox(const struct ph_mailbox *mailbox, void *ctx)
                                     "imported_as", (json_int_t)imported_as));
 }
 
-static int list_mailboxes(struct ph_operation *op, struct ph_bytes user)
+static int list_mailboxes(struct ph_operation *op, struct ph_id user)
 {
     struct listing listing = {op, json_object()};
     int result = ph_subscription_list(op->admin->mailboxes, &administrator, user, add_subscribed,
@@ -171,7 +172,8 @@ static int take_turn(struct ph_operation *op, struct ph_import_into *into, struc
     if (into->uid_validity == 0 || into->is_dry || into->only_looks) {
         return PH_OK;
     }
-    PH_TRY(ph_name_claim_take(op->admin, &into->user, 1, PH_CLAIM_EVERYWHERE, out_claim, op->err));
+    const struct ph_bytes address = ph_op_address(op, into->user);
+    PH_TRY(ph_name_claim_take(op->admin, &address, 1, PH_CLAIM_EVERYWHERE, out_claim, op->err));
     into->looks_everywhere = into->looks_everywhere || *out_claim != NULL;
     return PH_OK;
 }
@@ -442,7 +444,7 @@ int ph_op_import_sweep(struct ph_operation *op)
 /* Names that the user wants to see. What breaks the rules of names here is said. */
 int ph_op_import_subscribe(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes mailbox = {0};
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
@@ -487,7 +489,7 @@ static int send_imported(struct ph_operation *op, const struct ph_mailbox *mailb
 
 int ph_op_import_read(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name;
     struct ph_mailbox mailbox;
     struct ph_imported imported;
@@ -504,43 +506,58 @@ int ph_op_import_read(struct ph_operation *op)
     return send_imported(op, &mailbox, &imported.message_id);
 }
 
-static int add_user(struct ph_operation *op, struct ph_bytes user, void *row)
+/* Gives ADDRESS the id in the argument "key", which a restored account had. An id that a user, a group or an alias has here is left to them. */
+static int give_id(struct ph_operation *op, struct ph_bytes address)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes key = {0};
-    /* The settings come first, so that a suspended user never has a login and an interrupted run does not skip them. */
-    const struct ph_account_job job = ph_op_account_job(op, user);
-    json_t *older =
+    PH_TRY(ph_op_text_or(op, "key", PH_BYTES(""), &key));
+    const struct ph_id id = ph_id_stored(key);
+    if (key.len > PH_ID_MAX || ph_bytes_find(key, '\n') < key.len) {
+        return ph_fail(op->err, PH_EINVALID, "key: expected the id of an account");
+    }
+    if (!ph_id_is_set(id) || ph_accounts_is_shared_with_james(accounts)) {
+        return PH_OK;
+    }
+    int found = ph_user_check(accounts, id, op->err);
+    if (found == PH_ENOTFOUND && ph_user_is_current(accounts, id)) {
+        found = ph_group_check(accounts, ph_op_address(op, id), op->err);
+    }
+    return found == PH_ENOTFOUND ? ph_id_rename(accounts, id, address, PH_NO_ID, op->err) : found;
+}
+
+/* The settings come first, so that a suspended user never has a login and an interrupted run does not skip them. */
+static int add_user(struct ph_operation *op, struct ph_bytes address, void *ctx)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_user_row *row = ctx;
+    json_auto_t *older =
         json_pack("{s:O*, s:O*}", "display_name", json_object_get(op->request->arguments, "display-name"),
                   "suspended", json_object_get(op->request->arguments, "suspended"));
     const json_t *settings = json_object_get(op->request->arguments, "settings");
     json_t *skipped = json_array();
     json_object_set_new(op->result, "skipped", skipped);
-    int result = ph_user_check_new(accounts, user, op->err);
-    result = result == PH_OK ? ph_domain_check_free_place(accounts, user, op->err) : result;
-    result = result == PH_OK ? ph_op_text_or(op, "key", PH_BYTES(""), &key) : result;
-    result = result == PH_OK ? ph_account_claim_name(accounts, user, op->err) : result;
-    if (result == PH_OK && key.len > 0) {
-        result = ph_identity_assign(ph_accounts_states(accounts), user, key, op->err);
-    }
-    result = result == PH_OK ? ph_identity_claim(ph_accounts_states(accounts), user, 0, op->err) : result;
-    result = result == PH_OK ? ph_account_restore_settings(&job, settings != NULL ? settings : older, skipped)
-                             : result;
-    json_decref(older);
-    return result == PH_OK ? ph_user_add_row(accounts, row, op->err) : result;
+    PH_TRY(ph_user_check_new(accounts, address, op->err));
+    PH_TRY(ph_domain_check_free_place(accounts, address, op->err));
+    PH_TRY(give_id(op, address));
+    row->id = ph_op_resolve_again(op, address);
+    const struct ph_account_job job = ph_op_account_job(op, row->id);
+    PH_TRY(ph_account_restore_settings(&job, settings != NULL ? settings : older, skipped));
+    return ph_user_add_row(accounts, row, op->err);
 }
 
 int ph_op_import_lease(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_bytes address = {0};
     struct ph_bytes text = {0};
     struct ph_uuid holder;
-    int result = ph_op_user_name(op, "user", &user);
+    int result = ph_op_user_name(op, "user", &address);
     result = result == PH_OK ? ph_op_text(op, "holder", &text) : result;
     if (result == PH_OK && (ph_uuid_parse(text, &holder) != PH_OK || !ph_uuid_is_time(&holder))) {
         return ph_fail(op->err, PH_EINVALID, "holder: expected a TimeUUID");
     }
-    return result == PH_OK ? ph_name_lease(op->admin, user, &holder, !is_set(op, "ends"), op->err) : result;
+    return result == PH_OK ? ph_name_lease(op->admin, address, &holder, !is_set(op, "ends"), op->err)
+                           : result;
 }
 
 int ph_op_import_user(struct ph_operation *op)
@@ -562,15 +579,15 @@ int ph_op_import_user(struct ph_operation *op)
         result = ph_op_text(op, "user", &name);
     }
     if (result == PH_OK) {
-        result = ph_address_canonical(name, &op->arena, &row.name, op->err);
+        result = ph_address_canonical(name, &op->arena, &name, op->err);
     }
     if (result == PH_OK) {
-        result = ph_user_check(op->admin->accounts, row.name, op->err);
+        result = ph_op_find_user(op, name, &row.id);
     }
     json_object_set_new(op->result, "exists", json_boolean(result == PH_OK));
     if (result != PH_ENOTFOUND) {
         return result;
     }
     *op->err = (struct ph_error){0};
-    return is_set(op, "dry_run") ? PH_OK : ph_op_adding(op, row.name, false, add_user, &row);
+    return is_set(op, "dry_run") ? PH_OK : ph_op_adding(op, name, false, add_user, &row);
 }

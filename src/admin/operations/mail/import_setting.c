@@ -103,8 +103,7 @@ static int import_quota(struct ph_operation *op)
         return ph_fail(op->err, PH_EINVALID, "expected a kind of quota");
     }
     PH_TRY(read_domain(op, &domain));
-    const struct ph_bytes anyone = ph_address_join(PH_BYTES("*"), domain, &op->arena);
-    PH_TRY(ph_store_quota_limits_get(op->admin->db, anyone, limits, op->err));
+    PH_TRY(ph_store_quota_limits_get(op->admin->db, PH_NO_ID, domain, limits, op->err));
     if (limits[PH_QUOTA_DOMAIN].is_set[type]) {
         return limits[PH_QUOTA_DOMAIN].max[type] == max ? PH_OK
                                                         : note_conflict(op, "it has another value now");
@@ -200,6 +199,15 @@ static int see_mailbox(const struct ph_mailbox *mailbox, void *ctx)
     return PH_OK;
 }
 
+/* In a dry run the user may not exist yet. */
+static int read_user(struct ph_operation *op, struct ph_id *out_user)
+{
+    struct ph_bytes address = {0};
+    PH_TRY(ph_op_user_name(op, "user", &address));
+    *out_user = ph_op_id_of(op, address);
+    return PH_OK;
+}
+
 static int import_use(struct ph_operation *op)
 {
     struct ph_mailboxes *mailboxes = op->admin->mailboxes;
@@ -209,7 +217,7 @@ static int import_use(struct ph_operation *op)
     if (ph_use_name(use) == NULL) {
         return ph_fail(op->err, PH_EINVALID, "expected a special-use attribute");
     }
-    PH_TRY(ph_op_user_name(op, "user", &access.user));
+    PH_TRY(read_user(op, &access.user));
     search.wanted.user = access.user;
     PH_TRY(ph_op_text(op, "mailbox", &search.wanted.name));
     PH_TRY(ph_uses_read(mailboxes, &access, &search.uses, op->err));
@@ -240,7 +248,7 @@ static int import_ordinary(struct ph_operation *op)
     struct use_search search = {0};
     struct ph_plan plan;
     ph_plan_init(&plan, &op->arena);
-    PH_TRY(ph_op_user_name(op, "user", &access.user));
+    PH_TRY(read_user(op, &access.user));
     search.wanted.user = access.user;
     PH_TRY(ph_op_text(op, "mailbox", &search.wanted.name));
     PH_TRY(ph_mailbox_list(mailboxes, &access, access.user, see_mailbox, &search, op->err));
@@ -267,7 +275,7 @@ static int find_holder(const struct ph_mailbox *mailbox, void *ctx)
     struct holder_search *search = ctx;
     if ((ph_uses_of(&search->uses, &mailbox->id) & search->use) != 0) {
         search->holder =
-            (struct ph_mailbox){mailbox->id, ph_arena_bytes(search->arena, mailbox->user),
+            (struct ph_mailbox){mailbox->id, ph_id_copy(search->arena, mailbox->user),
                                 ph_arena_bytes(search->arena, mailbox->name), mailbox->uid_validity};
     }
     return PH_OK;

@@ -74,7 +74,7 @@ static int each_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 
 int ph_op_mailbox_list(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_op_user(op, &user);
     bool has_counts = !json_is_true(json_object_get(op->request->arguments, "names"));
     return result == PH_OK ? ph_mailbox_list(op->admin->mailboxes, &administrator, user,
@@ -84,7 +84,7 @@ int ph_op_mailbox_list(struct ph_operation *op)
 
 int ph_op_mailbox_create(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
@@ -99,7 +99,7 @@ int ph_op_mailbox_create(struct ph_operation *op)
 int ph_op_mailbox_delete(struct ph_operation *op)
 {
     const struct ph_access access = ph_op_access(op);
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
@@ -112,7 +112,7 @@ int ph_op_mailbox_delete(struct ph_operation *op)
 
 static int open_mailbox(struct ph_operation *op, struct ph_mailbox *out_mailbox)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name = {0};
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "account/domain_tenure.h"
-#include "account/identity.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/store/store_read.h"
 #include "admin/recovery/lost_access.h"
@@ -76,20 +75,15 @@ static int add_domain(struct ph_operation *op, const struct ph_migration_store *
     return result == PH_ENOTFOUND ? ph_domain_add(accounts, name, op->err) : result;
 }
 
-/* Sets the result's "user" if PERSON has an account here. */
+/* Sets the result's "user" and "key" if PERSON has an account here. */
 static int offer(struct ph_operation *op, const struct ph_person *person, struct ph_person_match *out_match)
 {
     PH_TRY(ph_person_find(op->admin, person, &op->arena, out_match, op->err));
-    if (out_match->user.len > 0) {
-        json_object_set_new(op->result, "user", ph_op_string(out_match->user));
+    if (ph_id_is_set(out_match->user)) {
+        json_object_set_new(op->result, "user", ph_op_address_json(op, out_match->user));
+        json_object_set_new(op->result, "key", ph_op_string(out_match->user.text));
     }
     return PH_OK;
-}
-
-static int offer_key(struct ph_operation *op, struct ph_bytes key)
-{
-    struct ph_person_match ignored;
-    return offer(op, &(struct ph_person){.key = key}, &ignored);
 }
 
 /* The operator's choice for the old account KEY is a row of taskprogress that has the live key. */
@@ -100,7 +94,7 @@ static int offer_chosen(struct ph_operation *op, struct ph_bytes key)
         ph_arena_printf(&op->arena, "recovered account %s%s%s", ph_arena_strdup(&op->arena, key),
                         restore == NULL ? "" : " after restore ", restore == NULL ? "" : restore));
     struct ph_task_progress row = {PH_BYTES(""), PH_BYTES("")};
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     const bool is_given = json_object_get(op->request->arguments, "user") != NULL;
     const int result = is_given ? ph_op_user(op, &user)
                                 : ph_store_task_progress_get(op->admin->db, name, &op->arena, &row, op->err);
@@ -109,12 +103,13 @@ static int offer_chosen(struct ph_operation *op, struct ph_bytes key)
     }
     if (is_given) {
         struct ph_plan plan;
-        row.position = ph_identity_key(ph_accounts_states(op->admin->accounts), user, &op->arena);
+        row.position = user.text;
         ph_plan_init(&plan, &op->arena);
         ph_store_task_progress_put(&plan, name, &row, (int64_t)(ph_real_us(op->admin->clock) / 1000));
         PH_TRY(ph_op_flag(op, "dry-run") ? PH_OK : ph_db_apply(op->admin->db, &plan, op->err));
     }
-    return offer_key(op, row.position);
+    struct ph_person_match ignored;
+    return offer(op, &(struct ph_person){.id = ph_id_stored(row.position)}, &ignored);
 }
 
 /* The old store added the account after the last copy, and this one added USER. They may be two people, so the operator
@@ -123,13 +118,15 @@ static int refuse_namesake(struct ph_operation *op, struct ph_person_match *matc
 {
     const json_t *added = json_object_get(op->request->arguments, "added");
     struct ph_user_row row = {0};
-    if (added == NULL || match->user.len == 0) {
+    if (added == NULL || !ph_id_is_set(match->user)) {
         return PH_OK;
     }
     PH_TRY(ph_store_user_get(op->admin->db, match->user, &op->arena, &row, op->err));
     if (ph_person_password_mark(&row) != json_integer_value(added)) {
         json_object_del(op->result, "user");
-        match->verdict = PH_VERDICT_ANOTHERS;
+        json_object_del(op->result, "key");
+        match->user = PH_NO_ID;
+        match->is_taken = true;
     }
     return PH_OK;
 }
@@ -139,16 +136,15 @@ static int find_account(struct ph_operation *op, const struct ph_migration_store
     (void)store;
     struct ph_person person = {0};
     struct ph_person_match match = {0};
-    PH_TRY(ph_op_text(op, "key", &person.key));
+    PH_TRY(ph_op_text(op, "key", &person.id.text));
     PH_TRY(ph_op_text(op, "name", &person.name));
     PH_TRY(ph_op_text_or(op, "entry", PH_BYTES(""), &person.entry));
     PH_TRY(offer(op, &person, &match));
     PH_TRY(refuse_namesake(op, &match));
-    PH_TRY(offer_chosen(op, person.key));
+    PH_TRY(offer_chosen(op, person.id.text));
     if (json_object_get(op->result, "user") == NULL) {
-        json_object_set_new(op->result, "removed", json_boolean(match.is_removed));
-        json_object_set_new(op->result, "new",
-                            json_boolean(!match.is_removed && match.verdict == PH_VERDICT_MISSING));
+        json_object_update_new(op->result, json_pack("{s:b, s:b, s:b}", "taken", match.is_taken, "ended",
+                                                     match.is_ended, "removed", match.is_removed));
     }
     return PH_OK;
 }
@@ -156,22 +152,16 @@ static int find_account(struct ph_operation *op, const struct ph_migration_store
 static int find_holder(struct ph_operation *op, const struct ph_migration_store *store)
 {
     (void)store;
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    const uint64_t at_us = (uint64_t)json_integer_value(json_object_get(op->request->arguments, "at"));
     struct ph_bytes name = {0};
-    int result = ph_op_text(op, "name", &name);
-    result = result == PH_OK ? ph_user_check(op->admin->accounts, name, op->err) : result;
-    const bool is_user = result == PH_OK;
-    if (result != PH_OK && result != PH_ENOTFOUND) {
-        return result;
-    }
-    const struct ph_holder holder = ph_identity_at(states, name, at_us, &op->arena);
+    struct ph_id user = {0};
+    PH_TRY(ph_op_text(op, "name", &name));
+    const int result = ph_user_find(op->admin->accounts, name, &op->arena, &user, op->err);
+    PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
     json_object_update_new(op->result,
-                           json_pack("{s:o, s:b, s:b, s:b}", "key", ph_op_string(holder.key), "was_vacant",
-                                     holder.is_vacant, "was_given_up",
-                                     ph_account_state_get(states, PH_ACCOUNT_HOLDERS, name, NULL, NULL),
-                                     "is_user", is_user));
-    return offer_key(op, holder.key);
+                           json_pack("{s:o, s:b}", "key",
+                                     ph_op_string((result == PH_OK ? user : ph_op_id_of(op, name)).text),
+                                     "is_user", result == PH_OK));
+    return PH_OK;
 }
 
 /* ---- Mail ---- */
@@ -217,7 +207,7 @@ static int note_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 static int list_mailboxes(struct ph_operation *op, const struct ph_migration_store *store)
 {
     const struct ph_access access = ph_op_access(op);
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     const int result = ph_op_user(op, &user);
     json_object_set_new(op->result, "shared", json_object());
     json_object_set_new(op->result, "uid_validities", json_object());
@@ -229,13 +219,13 @@ static int list_mailboxes(struct ph_operation *op, const struct ph_migration_sto
 static int deny(struct ph_operation *op, const struct ph_migration_store *store)
 {
     struct ph_acl_row row = {0};
-    struct ph_bytes name = {0};
+    struct ph_bytes key = {0};
     struct ph_uuid mailbox;
     struct ph_plan plan;
     PH_TRY(ph_op_id(op, json_object_get(op->request->arguments, "id"), &mailbox));
-    PH_TRY(ph_op_user_name(op, "name", &name));
+    PH_TRY(ph_op_text(op, "key", &key));
     PH_TRY(ph_op_text(op, "rights", &row.rights));
-    row.identifier = ph_bytes_str(ph_arena_printf(&op->arena, "-%s", ph_arena_strdup(&op->arena, name)));
+    row.identifier = ph_bytes_str(ph_arena_printf(&op->arena, "-%s", ph_arena_strdup(&op->arena, key)));
     ph_plan_init(&plan, &op->arena);
     ph_store_acl_put(&plan, &mailbox, &row, (struct ph_bytes){0});
     const int result = ph_db_apply(store->db, &plan, op->err);
@@ -270,32 +260,14 @@ static int list_queued(struct ph_operation *op, const struct ph_migration_store 
     return result;
 }
 
-static void replace_name(const json_t *names, const char **address)
-{
-    const char *name = json_string_value(json_object_get(names, *address));
-    *address = name != NULL ? name : *address;
-}
-
-static void replace_names(const json_t *names, uint64_t now_us, struct ph_queue_message *message)
-{
-    message->queued_us = now_us;
-    message->origin.owner = ph_queue_owner(message);
-    replace_name(names, &message->origin.owner);
-    replace_name(names, &message->user);
-    replace_name(names, &message->sender);
-    for (unsigned i = 0; i < message->recipient_count; i++) {
-        replace_name(names, &message->recipients[i].address);
-    }
-}
-
 /* The events get new ids, so that clients see them as changes. A repeated event has no effect. */
 static int add_events(struct ph_operation *op, const struct ph_queue_message *message)
 {
     const json_t *events = json_object_get(op->request->arguments, "events");
     const struct ph_submission_store submissions = {op->admin->db, ph_mailboxes_ids(op->admin->mailboxes)};
     struct ph_uuid id;
-    struct ph_bytes user;
-    if (!ph_submission_of(message, &id) || !ph_queued_user(op->admin->accounts, message, &op->arena, &user)) {
+    struct ph_id user;
+    if (!ph_submission_of(message, &id) || !ph_queued_user(op->admin->accounts, message, &user)) {
         return PH_OK;
     }
     for (size_t i = 0; i < json_array_size(events); i++) {
@@ -313,10 +285,6 @@ static int add_queued(struct ph_operation *op, const struct ph_migration_store *
     result = result == PH_OK ? ph_queued_decode(record, &queued, op->err) : result;
     queued.message.hold = queued.message.is_held ? queued.message.hold : PH_HOLD_RECOVERY;
     queued.message.is_held = true;
-    const json_t *names = json_object_get(op->request->arguments, "names");
-    if (result == PH_OK && names != NULL) {
-        replace_names(names, ph_real_us(op->admin->clock), &queued.message);
-    }
     result = result == PH_OK ? ph_queued_add(store, &queued, op->err) : result;
     result = result == PH_OK ? add_events(op, &queued.message) : result;
     free(queued.message.recipients);

@@ -48,10 +48,11 @@ static void take_unreadable(void *ctx, const char *domain, const char *file_name
     ph_uuid_format(&email->id, id);
     ph_feedback_totals_add_unreadable(
         search->totals, domain,
-        json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "user", ph_op_string(email->mailboxes[0]->user),
-                  "mailbox", ph_op_mailbox_string(search->op, email->mailboxes[0]->name), "id", id,
-                  "received", ph_op_date(email->row.internal_date_ms), "file", ph_json_cstring(file_name),
-                  "reason", ph_op_string(ph_bytes_str(reason))));
+        json_pack("{s:o, s:o, s:s, s:o, s:o, s:o}", "user",
+                  ph_op_address_json(search->op, email->mailboxes[0]->user), "mailbox",
+                  ph_op_mailbox_string(search->op, email->mailboxes[0]->name), "id", id, "received",
+                  ph_op_date(email->row.internal_date_ms), "file", ph_json_cstring(file_name), "reason",
+                  ph_op_string(ph_bytes_str(reason))));
 }
 
 /* An old row has no structure, so its message must be opened. */
@@ -176,14 +177,14 @@ static int add_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct search *search = ctx;
     struct ph_mailbox copy = *mailbox;
-    copy.user = ph_arena_bytes(&search->op->arena, mailbox->user);
+    copy.user = ph_id_copy(&search->op->arena, mailbox->user);
     copy.name = ph_arena_bytes(&search->op->arena, mailbox->name);
     ph_array_push(&search->mailboxes, copy);
     return PH_OK;
 }
 
 /* Without the argument "mailbox" it takes all, because a Sieve script or the spam filter may file reports anywhere. */
-static int find_mailboxes(struct search *search, struct ph_bytes user)
+static int find_mailboxes(struct search *search, struct ph_id user)
 {
     struct ph_operation *op = search->op;
     struct ph_bytes name = {0};
@@ -197,7 +198,7 @@ static int find_mailboxes(struct search *search, struct ph_bytes user)
     return add_mailbox(&mailbox, search);
 }
 
-static int read_user(struct search *search, struct ph_bytes user)
+static int read_user(struct search *search, struct ph_id user)
 {
     bool has_index = false;
     PH_TRY(find_mailboxes(search, user));
@@ -261,7 +262,8 @@ static void confine_period(struct search *search, struct ph_bytes domain, const 
 {
     const int64_t start_ms = (int64_t)(ph_domain_tenure_start_us(search->op->admin->accounts, domain) / 1000);
     for (unsigned i = 0; start_ms > 0 && i < users->count; i++) {
-        if (!ph_op_covers(search->op->request, users->list[i].user) && search->period.after_ms < start_ms) {
+        if (!ph_op_covers(search->op->request, ph_op_address(search->op, users->list[i].user)) &&
+            search->period.after_ms < start_ms) {
             search->period.after_ms = start_ms;
         }
     }
@@ -284,7 +286,7 @@ int ph_op_reports(struct ph_operation *op)
     json_t *names = json_array();
     search.totals = ph_feedback_totals_new(ascii);
     for (unsigned i = 0; result == PH_OK && i < users.count; i++) {
-        json_array_append_new(names, ph_op_string(users.list[i].user));
+        json_array_append_new(names, ph_op_address_json(op, users.list[i].user));
         result = read_user(&search, users.list[i].user);
     }
     const int64_t before_ms = search.period.before_ms;

@@ -15,7 +15,7 @@ static const struct ph_access administrator = {.is_administrator = true};
 
 int ph_op_mailbox_rights(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes name;
     struct ph_acl_entry *entries;
     size_t count = 0;
@@ -38,7 +38,7 @@ int ph_op_mailbox_rights(struct ph_operation *op)
 
 static int change(struct ph_operation *op, enum ph_acl_how how)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes name = {0};
     struct ph_bytes identifier = {0};
     struct ph_bytes letters = {0};
@@ -70,11 +70,12 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
     }
     if ((rights & PH_RIGHT_READ) != 0) {
         /* An ACL names no alias, so revoking by one leaves the rights of its user. */
-        const struct ph_bytes owner =
-            is_group ? PH_BYTES("")
+        const struct ph_id owner =
+            is_group ? PH_NO_ID
                      : ph_recipient_owner(op->admin->accounts, op->admin->subaddress_separator, identifier,
                                           &op->arena);
-        ph_op_warn_of_remaining_access(op, user, owner.len > 0 ? owner : identifier, name);
+        ph_op_warn_of_remaining_access(op, user, ph_id_is_set(owner) ? ph_op_address(op, owner) : identifier,
+                                       name);
     }
     return PH_OK;
 }

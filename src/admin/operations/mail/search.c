@@ -29,19 +29,20 @@ enum {
 
 /* ---- search ---- */
 
-static int put_user(struct ph_bytes user, void *ctx)
+static int put_user(struct ph_id user, void *ctx)
 {
-    return ph_op_item(ctx, json_pack("{s:o}", "user", ph_op_string(user)));
+    return ph_op_item(ctx, json_pack("{s:o}", "user", ph_op_address_json(ctx, user)));
 }
 
 static int list_accounts(struct ph_operation *op)
 {
     struct ph_bytes name = PH_BYTES("");
     if (json_object_get(op->request->arguments, "user") != NULL) {
+        struct ph_id user = {0};
         PH_TRY(ph_op_user_name(op, "user", &name));
-        PH_TRY(ph_op_check_same_user(op, name));
-        ph_op_warn_of_earlier_holders(op, name);
-        return put_user(name, op);
+        PH_TRY(ph_op_find_same_user(op, name, &user));
+        ph_op_warn_of_earlier_holders(op, user);
+        return put_user(user, op);
     }
     PH_TRY(json_object_get(op->request->arguments, "domain") != NULL ? ph_op_domain(op, &name) : PH_OK);
     return ph_user_list(op->admin->accounts, name, put_user, op, op->err);
@@ -94,7 +95,7 @@ struct sorted_place {
 struct step {
     struct ph_operation *op;
     struct ph_search_criteria criteria;
-    struct ph_bytes user;
+    struct ph_id user;
     PH_ARRAY(struct sorted_place) places;
     struct ph_mail_scan *scan;
     struct ph_index_search *index; /* NULL: no text is searched for, or there is no index */
@@ -114,7 +115,7 @@ static int add_place(const struct ph_mailbox *mailbox, void *ctx)
     }
     const bool is_vault = ph_hidden_is(mailbox->user);
     struct sorted_place sorted = {.place = {step->user, *mailbox, is_vault}};
-    sorted.place.mailbox.user = ph_arena_bytes(&step->op->arena, mailbox->user);
+    sorted.place.mailbox.user = ph_id_copy(&step->op->arena, mailbox->user);
     sorted.place.mailbox.name = ph_arena_bytes(&step->op->arena, mailbox->name);
     sorted.key[0] = is_vault ? 'v' : ph_mailbox_name_is_inbox(mailbox->name) ? 'i' : 'm';
     ph_uuid_format(&mailbox->id, sorted.key + 1);
@@ -131,7 +132,7 @@ static int list_places(struct step *step)
 {
     struct ph_operation *op = step->op;
     const struct ph_access access = ph_op_access(op);
-    const struct ph_bytes vault = ph_hidden_user(step->user, PH_HIDDEN_VAULT, &op->arena);
+    const struct ph_id vault = ph_hidden_user(step->user, PH_HIDDEN_VAULT, &op->arena);
     int result = ph_mailbox_list(op->admin->mailboxes, &access, step->user, add_place, step, op->err);
     result =
         result == PH_OK ? ph_deleter_fill_vault(op->admin->mailboxes, step->user, false, op->err) : result;
@@ -257,10 +258,12 @@ static int search_places(struct step *step)
 int ph_op_search_account(struct ph_operation *op)
 {
     struct step step = {.op = op, .until_ms = ph_mono_ms(op->admin->clock) + STEP_MS};
-    int result = ph_op_user_name(op, "user", &step.user);
+    struct ph_bytes address = {0};
+    int result = ph_op_user_name(op, "user", &address);
+    step.user = result == PH_OK ? ph_op_id_of(op, address) : PH_NO_ID;
     /* A lookup in the directory could rename the listed account, which would then be missed. */
     if (result == PH_OK && ph_store_user_check(op->admin->db, step.user, NULL) != PH_OK) {
-        result = ph_user_check(op->admin->accounts, step.user, op->err);
+        result = ph_op_find_user(op, address, &step.user);
     }
     result = result == PH_OK ? ph_search_criteria_read(op, &step.criteria) : result;
     if (result != PH_OK) {

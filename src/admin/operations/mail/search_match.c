@@ -257,7 +257,7 @@ json_t *ph_search_item(const struct ph_operation *op, const struct ph_search_pla
     if (id != NULL) {
         ph_uuid_format(id, text);
     }
-    return json_pack("{s:o, s:o, s:b, s:s*, s:o*}", "user", ph_op_string(place->user), "mailbox",
+    return json_pack("{s:o, s:o, s:b, s:s*, s:o*}", "user", ph_op_address_json(op, place->user), "mailbox",
                      ph_op_mailbox_string(op, place->mailbox.name), "vault", (int)place->is_vault, "id",
                      id == NULL ? NULL : text, "error",
                      failure == NULL ? NULL : string_of(ph_bytes_str(failure->text)));

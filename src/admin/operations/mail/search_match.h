@@ -30,7 +30,7 @@ bool ph_search_is_in_mailbox(struct ph_bytes wanted, struct ph_bytes name);
 
 /* A mailbox of a user, or of that user's vault. */
 struct ph_search_place {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_mailbox mailbox;
     bool is_vault;
 };

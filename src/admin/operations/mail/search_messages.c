@@ -25,7 +25,7 @@ static int open_place(struct selection *selection, bool is_vault)
     struct ph_operation *op = selection->op;
     struct ph_search_place *place = &selection->place;
     const struct ph_access access = ph_op_access(op);
-    const struct ph_bytes owner =
+    const struct ph_id owner =
         is_vault ? ph_hidden_user(place->user, PH_HIDDEN_VAULT, &op->arena) : place->user;
     struct ph_mailbox mailbox;
     struct ph_error err = {0};
@@ -43,7 +43,9 @@ static int open_place(struct selection *selection, bool is_vault)
 static int run(struct ph_operation *op, size_t max, int (*act)(struct selection *selection))
 {
     struct selection selection = {.op = op};
-    int result = ph_op_user_name(op, "user", &selection.place.user);
+    struct ph_bytes address = {0};
+    int result = ph_op_user_name(op, "user", &address);
+    selection.place.user = result == PH_OK ? ph_op_id_of(op, address) : PH_NO_ID;
     result =
         result == PH_OK ? ph_op_mailbox_name(op, "mailbox", NULL, &selection.place.mailbox.name) : result;
     result = result == PH_OK ? ph_op_ids(op, "id", max, &selection.ids, &selection.count) : result;

@@ -15,11 +15,11 @@ struct ph_op_script {
 };
 
 /* Compiles the first "script_bytes" of the request's content, or else USER's script "name", or else the active script. */
-int ph_op_script_load(struct ph_operation *op, struct ph_bytes user,
+int ph_op_script_load(struct ph_operation *op, struct ph_id user,
                       struct ph_op_script *out_script) PH_MUST_USE;
 
 /* Runs ph_filter_run for USER. As on the script threads of deliveries, an account runs one script at a time, and domains take turns. */
-int ph_op_run_script(struct ph_operation *op, struct ph_bytes user, struct ph_filter *filter,
+int ph_op_run_script(struct ph_operation *op, struct ph_id user, struct ph_filter *filter,
                      const struct ph_op_script *script, const struct ph_filter_message *message,
                      struct ph_filter_result *out_result) PH_MUST_USE;
 

@@ -7,6 +7,7 @@
 #include "base/text/small_file.h"
 #include "base/utf8.h"
 #include "base/work/turnstile.h"
+#include "delivery/filing/script_ids.h"
 #include "mailbox/user/scripts.h"
 
 /* A file may be larger than its script: UTF-16 and UTF-32 are converted. */
@@ -61,7 +62,7 @@ static int compile(struct ph_operation *op, struct ph_bytes name, struct ph_byte
 }
 
 /* Reads the arguments "user" and "name" and the content, and checks that the script compiles and can be stored. */
-static int take_script(struct ph_operation *op, struct ph_bytes *out_user, struct ph_bytes *out_name,
+static int take_script(struct ph_operation *op, struct ph_id *out_user, struct ph_bytes *out_name,
                        struct ph_bytes *out_text)
 {
     const struct ph_access access = ph_op_access(op);
@@ -81,14 +82,14 @@ static bool has_flag(const struct ph_operation *op, const char *key)
     return json_is_true(json_object_get(op->request->arguments, key));
 }
 
-static int list_scripts(struct ph_operation *op, struct ph_bytes user, struct ph_script_list *out_list)
+static int list_scripts(struct ph_operation *op, struct ph_id user, struct ph_script_list *out_list)
 {
     const struct ph_access access = ph_op_access(op);
     return ph_scripts_list(op->admin->mailboxes, &access, user, &op->arena, out_list, op->err);
 }
 
 /* Finds the script that the argument "name" names, or the active one if there is no such argument. */
-static int find_script(struct ph_operation *op, struct ph_bytes user, struct ph_script_info *out_info)
+static int find_script(struct ph_operation *op, struct ph_id user, struct ph_script_info *out_info)
 {
     struct ph_script_list list;
     struct ph_bytes name;
@@ -101,15 +102,16 @@ static int find_script(struct ph_operation *op, struct ph_bytes user, struct ph_
         return PH_OK;
     }
     if (name.ptr == NULL) {
-        (void)ph_fail(op->err, PH_ENOTFOUND, "%s has no active Sieve script", short_name(op, user));
+        (void)ph_fail(op->err, PH_ENOTFOUND, "%s has no active Sieve script",
+                      short_name(op, ph_op_address(op, user)));
     } else {
-        (void)ph_fail(op->err, PH_ENOTFOUND, "%s has no Sieve script named \"%s\"", short_name(op, user),
-                      short_name(op, name));
+        (void)ph_fail(op->err, PH_ENOTFOUND, "%s has no Sieve script named \"%s\"",
+                      short_name(op, ph_op_address(op, user)), short_name(op, name));
     }
     return PH_ENOTFOUND;
 }
 
-static int read_script(struct ph_operation *op, struct ph_bytes user, struct ph_script_info *out_info,
+static int read_script(struct ph_operation *op, struct ph_id user, struct ph_script_info *out_info,
                        struct ph_bytes *out_text)
 {
     const struct ph_access access = ph_op_access(op);
@@ -123,7 +125,7 @@ static json_t *describe(const struct ph_script_info *info)
                      (json_int_t)info->size_bytes);
 }
 
-int ph_op_script_load(struct ph_operation *op, struct ph_bytes user, struct ph_op_script *out_script)
+int ph_op_script_load(struct ph_operation *op, struct ph_id user, struct ph_op_script *out_script)
 {
     const json_t *given = json_object_get(op->request->arguments, "script_bytes");
     struct ph_script_info info = {0};
@@ -146,14 +148,16 @@ int ph_op_script_load(struct ph_operation *op, struct ph_bytes user, struct ph_o
 
 /* ---- Operations ---- */
 
-static int store(struct ph_operation *op, struct ph_bytes user, struct ph_bytes name, struct ph_bytes text,
+static int store(struct ph_operation *op, struct ph_id user, struct ph_bytes name, struct ph_bytes text,
                  bool activates)
 {
     const struct ph_access access = ph_op_access(op);
     struct ph_script_info info = {.name = name, .size_bytes = text.len};
     int result = PH_OK;
     if (!has_flag(op, "dry-run")) {
-        result = ph_scripts_put(op->admin->mailboxes, &access, user, name, text, &info, op->err);
+        const struct ph_bytes references =
+            ph_script_ids_of_source(op->admin->deliveries, user, text, &op->arena);
+        result = ph_scripts_put(op->admin->mailboxes, &access, user, name, text, references, &info, op->err);
         if (result == PH_OK && activates) {
             result = ph_scripts_activate(op->admin->mailboxes, &access, user, name, op->err);
         }
@@ -179,7 +183,7 @@ static int check_encoding(struct ph_operation *op, struct ph_bytes name, struct 
 
 int ph_op_sieve_put(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes name = {0};
     struct ph_bytes text = {0};
     PH_TRY(take_script(op, &user, &name, &text));
@@ -188,18 +192,18 @@ int ph_op_sieve_put(struct ph_operation *op)
 }
 
 /* Tests whether USER has left or is locked down. The old server may still have a script that those commands deactivated. */
-static bool has_lost_access(struct ph_operation *op, struct ph_bytes user)
+static bool has_lost_access(struct ph_operation *op, struct ph_id user)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    return ph_account_state_get(states, PH_ACCOUNT_CLOSED, user, NULL, NULL) ||
-           (ph_account_state_get(states, PH_ACCOUNT_SUSPENDED, user, NULL, NULL) &&
+    return ph_account_state_get(states, PH_ACCOUNT_CLOSED, user.text, NULL, NULL) ||
+           (ph_account_state_get(states, PH_ACCOUNT_SUSPENDED, user.text, NULL, NULL) &&
             ph_valid_after_get(op->admin->accounts, user) != 0);
 }
 
 /* Stores a script of another server. Without "replace", neither an existing script nor the choice of the active one changes. */
 int ph_op_import_script(struct ph_operation *op)
 {
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes name = {0};
     struct ph_bytes text = {0};
     struct ph_script_list list = {0};
@@ -234,7 +238,7 @@ int ph_op_import_script(struct ph_operation *op)
 int ph_op_sieve_get(struct ph_operation *op)
 {
     struct ph_script_info info;
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes text;
     PH_TRY(ph_op_user(op, &user));
     PH_TRY(read_script(op, user, &info, &text));
@@ -253,7 +257,7 @@ int ph_op_sieve_get(struct ph_operation *op)
 int ph_op_sieve_list(struct ph_operation *op)
 {
     struct ph_script_list list = {0};
-    struct ph_bytes user;
+    struct ph_id user;
     PH_TRY(ph_op_user(op, &user));
     PH_TRY(list_scripts(op, user, &list));
     for (size_t i = 0; i < list.count; i++) {
@@ -263,7 +267,7 @@ int ph_op_sieve_list(struct ph_operation *op)
 }
 
 /* Finds the script that the required argument "name" names. */
-static int find_named(struct ph_operation *op, struct ph_bytes *out_user, struct ph_script_info *out_info)
+static int find_named(struct ph_operation *op, struct ph_id *out_user, struct ph_script_info *out_info)
 {
     struct ph_bytes name;
     PH_TRY(ph_op_user(op, out_user));
@@ -275,7 +279,7 @@ int ph_op_sieve_activate(struct ph_operation *op)
 {
     const struct ph_access access = ph_op_access(op);
     struct ph_script_info info;
-    struct ph_bytes user;
+    struct ph_id user;
     PH_TRY(find_named(op, &user, &info));
     return ph_scripts_activate(op->admin->mailboxes, &access, user, info.name, op->err);
 }
@@ -283,7 +287,7 @@ int ph_op_sieve_activate(struct ph_operation *op)
 int ph_op_sieve_deactivate(struct ph_operation *op)
 {
     const struct ph_access access = ph_op_access(op);
-    struct ph_bytes user;
+    struct ph_id user;
     PH_TRY(ph_op_user(op, &user));
     return ph_scripts_activate(op->admin->mailboxes, &access, user, PH_BYTES(""), op->err);
 }
@@ -292,7 +296,7 @@ int ph_op_sieve_delete(struct ph_operation *op)
 {
     const struct ph_access access = ph_op_access(op);
     struct ph_script_info info;
-    struct ph_bytes user;
+    struct ph_id user;
     PH_TRY(find_named(op, &user, &info));
     if (info.is_active) {
         return ph_fail(op->err, PH_ECONFLICT,
@@ -302,12 +306,12 @@ int ph_op_sieve_delete(struct ph_operation *op)
     return ph_scripts_delete(op->admin->mailboxes, &access, user, info.name, op->err);
 }
 
-int ph_op_run_script(struct ph_operation *op, struct ph_bytes user, struct ph_filter *filter,
+int ph_op_run_script(struct ph_operation *op, struct ph_id user, struct ph_filter *filter,
                      const struct ph_op_script *script, const struct ph_filter_message *message,
                      struct ph_filter_result *out_result)
 {
     static struct ph_turnstile scripts = PH_TURNSTILE(2);
-    struct ph_owners owners = ph_owners_of_user(user);
+    struct ph_owners owners = ph_owners_of_user(ph_op_address(op, user));
     owners.held = 1;
     ph_turnstile_enter(&scripts, &owners);
     const int result = ph_filter_run(filter, script->compiled, script->name, message, out_result, op->err);

@@ -74,7 +74,7 @@ static int find_target(struct applying *applying, const struct ph_sieve_action *
         PH_TRY(ph_filter_find_mailbox(applying->filter, action, &changes->arena, out_place, err));
     }
     /* A script from a file means the present holders, whatever is stored under its name. */
-    if (!ph_bytes_eq(out_place->owner, changes->source.user) &&
+    if (!ph_id_eq(out_place->owner, changes->source.user) &&
         (applying->script.content_bytes == 0 || strcmp(action->script_name, applying->script.name) != 0)) {
         PH_TRY(ph_filter_check_owner(applying->filter, action, out_place->owner, err));
     }
@@ -108,14 +108,14 @@ static int plan_store(struct applying *applying, const struct stored *stored, si
         return ph_error_is_trouble(result) ? ph_fail(applying->op->err, result, "%s", err.text)
                                            : ph_op_changes_note(changes, message, "error", err.text);
     }
-    change.owner = ph_bytes_eq(place.owner, changes->source.user) ? PH_BYTES("") : place.owner;
+    change.owner = ph_id_eq(place.owner, changes->source.user) ? PH_NO_ID : place.owner;
     change.mailbox = place.name;
     ph_filter_add_flags(action, &changes->arena, &change.added);
     change.added = ph_rights_kept(place.rights, &change.added);
     if (!applying->discards) {
         change.added.flags &= ~(unsigned)PH_FLAG_DELETED;
     }
-    if (change.owner.len == 0 && ph_bytes_eq(change.mailbox, changes->source.name)) {
+    if (!ph_id_is_set(change.owner) && ph_bytes_eq(change.mailbox, changes->source.name)) {
         *is_kept = true;
         change.kind = PH_OP_CHANGE_FLAG;
     }
@@ -249,7 +249,7 @@ int ph_op_sieve_apply(struct ph_operation *op)
 {
     const struct ph_access access = ph_op_access(op);
     struct applying applying = {.op = op, .changes.op = op};
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     struct ph_bytes name = {0};
     int result = ph_op_user(op, &user);
     result = result == PH_OK ? ph_op_mailbox_name(op, "mailbox", "INBOX", &name) : result;

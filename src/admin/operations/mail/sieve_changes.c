@@ -43,13 +43,13 @@ static json_t *flag_names(const struct ph_message_kept *added)
 
 static json_t *target_name(const struct ph_op_changes *changes, const struct ph_op_change *change)
 {
-    if (change->owner.len == 0) {
+    if (!ph_id_is_set(change->owner)) {
         return change->mailbox.len == 0 ? json_string("")
                                         : ph_op_mailbox_string(changes->op, change->mailbox);
     }
     PH_LOCAL_BUF(stored, SIZE_MAX);
     PH_LOCAL_BUF(shown, SIZE_MAX);
-    ph_other_users_put(&stored, change->owner, change->mailbox);
+    ph_other_users_put(&stored, ph_op_address(changes->op, change->owner), change->mailbox);
     ph_other_users_to_client(ph_buf_view(&stored), ph_mailboxes_separator(changes->op->admin->mailboxes),
                              &shown);
     return ph_op_string(ph_buf_view(&shown));
@@ -92,8 +92,8 @@ static int add_flags(struct ph_op_changes *changes, const struct group *group,
 static int transfer(struct ph_op_changes *changes, const struct group *group, struct ph_error *err)
 {
     struct ph_access access = ph_op_access(changes->op);
-    struct ph_bytes owner = changes->source.user;
-    if (group->change->owner.len > 0) { /* the user's rights limit the flags of the copy */
+    struct ph_id owner = changes->source.user;
+    if (ph_id_is_set(group->change->owner)) { /* the user's rights limit the flags of the copy */
         access = (struct ph_access){.user = changes->source.user, .by = access.by};
         owner = group->change->owner;
     }
@@ -159,7 +159,7 @@ static void collect(struct ph_op_changes *changes, size_t first, struct group *o
     out_group->count = 0;
     for (size_t i = first; i < changes->list.count && out_group->count < PH_OP_CHANGES_BATCH; i++) {
         struct ph_op_change *change = &changes->list.items[i];
-        if (change->is_done || change->kind != wanted->kind || !ph_bytes_eq(change->owner, wanted->owner) ||
+        if (change->is_done || change->kind != wanted->kind || !ph_id_eq(change->owner, wanted->owner) ||
             !ph_bytes_eq(change->mailbox, wanted->mailbox) || change->added.flags != wanted->added.flags ||
             !ph_bytes_eq(change->added.keywords, wanted->added.keywords)) {
             continue;

@@ -22,7 +22,7 @@ enum ph_op_change_kind {
 
 struct ph_op_change {
     enum ph_op_change_kind kind;
-    struct ph_bytes owner;        /* of the target; empty: the user */
+    struct ph_id owner;           /* of the target; not set: the user */
     struct ph_bytes mailbox;      /* the stored name of the target of a copy or move */
     struct ph_message_kept added; /* flags and keywords */
     size_t message;               /* index into ids */

@@ -193,7 +193,7 @@ bool ph_op_is_discarded(const struct ph_filter_result *result)
     return result->error == NULL;
 }
 
-static int trace(struct ph_operation *op, struct ph_bytes user, const struct ph_op_script *script,
+static int trace(struct ph_operation *op, struct ph_id user, const struct ph_op_script *script,
                  struct ph_filter_message *message)
 {
     const json_t *arguments = op->request->arguments;
@@ -228,7 +228,7 @@ int ph_op_sieve_test(struct ph_operation *op)
     struct ph_op_script script = {0};
     struct ph_op_message file;
     struct ph_filter_message message = {0};
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     ph_op_message_init(op, &file);
     int result = ph_op_user(op, &user);
     result = result == PH_OK ? ph_op_script_load(op, user, &script) : result;

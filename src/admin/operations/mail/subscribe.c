@@ -19,7 +19,7 @@ static int add_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 }
 
 /* Sets the subscription of each of NAMES that is not in EXCEPT, and puts their number in the result. */
-static int change(struct ph_operation *op, struct ph_bytes user, json_t *names, const json_t *except,
+static int change(struct ph_operation *op, struct ph_id user, json_t *names, const json_t *except,
                   bool is_subscribed)
 {
     json_int_t count = 0;
@@ -43,7 +43,7 @@ static int change(struct ph_operation *op, struct ph_bytes user, json_t *names, 
 
 int ph_op_mailbox_subscribe_all(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     PH_TRY(ph_op_user(op, &user));
     if (op->is_rehearsal) {
         return PH_OK;

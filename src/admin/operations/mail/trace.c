@@ -161,7 +161,7 @@ static json_t *group(json_t *events, const json_t *traces)
             json_array_append_new(messages, message);
         }
         inherit(message, event);
-        json_array_append(json_object_get(message, "events"), event);
+        json_array_append_new(json_object_get(message, "events"), ph_history_shown(event));
     }
     return messages;
 }

@@ -25,8 +25,9 @@ enum { PROBLEMS_MAX = 100 };
 
 struct transfer {
     struct ph_operation *op;
-    uint64_t expected; /* messages */
-    int result;        /* of the last word to whoever asked: not PH_OK ends it */
+    struct ph_request_account account; /* every step acts on it, also after a rename */
+    uint64_t expected;                 /* messages */
+    int result;                        /* of the last word to whoever asked: not PH_OK ends it */
     struct ph_error end;
     json_t *problems; /* the first of them */
 };
@@ -41,7 +42,8 @@ static int ask(void *ctx, const char *operation, json_t *arguments, struct ph_sp
                const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
 {
     struct transfer *transfer = ctx;
-    const struct ph_admin_request request = {operation, arguments, content, transfer->op->request->by};
+    const struct ph_admin_request request = {operation, arguments, content, transfer->op->request->by,
+                                             .account = transfer->account};
     const struct ph_admin_sink *own = sink == NULL ? transfer->op->sink : sink;
     /* What one operation says is for whoever asked for it: a folder may be left out, and the others go on. */
     int result = transfer->result == PH_OK ? ph_admin_run(transfer->op->admin, &request, own, out_result, err)
@@ -188,9 +190,10 @@ static int make_partial(struct ph_operation *op, const char *directory, const ch
                          directory);
 }
 
-static int write_folder(struct transfer *transfer, const char *directory, struct ph_bytes user,
+static int write_folder(struct transfer *transfer, const char *directory,
                         struct ph_account_export_counts *counts)
 {
+    const struct ph_bytes address = transfer->account.address;
     struct ph_operation *op = transfer->op;
     struct tm tm;
     char when[32];
@@ -203,7 +206,7 @@ static int write_folder(struct transfer *transfer, const char *directory, struct
         return result;
     }
     const struct ph_account_export_options options = {
-        .user = ph_arena_strdup(&op->arena, user),
+        .user = ph_arena_strdup(&op->arena, address),
         .format = PH_EXPORT_MAILDIR,
         .path = partial,
         .ask = ask,
@@ -218,7 +221,7 @@ static int write_folder(struct transfer *transfer, const char *directory, struct
     const char *path = NULL;
     bool is_named = false;
     for (unsigned number = 1; result == PH_OK && !is_named; number++) {
-        name = ph_arena_printf(&op->arena, "%s-%s-%u", file_name(&op->arena, user), when, number);
+        name = ph_arena_printf(&op->arena, "%s-%s-%u", file_name(&op->arena, address), when, number);
         path = ph_arena_printf(&op->arena, "%s/%s", directory, name);
         is_named = rename(partial, path) == 0;
         if (!is_named && errno != ENOTEMPTY && errno != EEXIST) {
@@ -241,18 +244,19 @@ int ph_op_account_export(struct ph_operation *op)
 {
     struct ph_account_export_counts counts = {0};
     const char *directory;
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_op_user(op, &user);
     if (result != PH_OK || op->is_rehearsal) {
         return result;
     }
-    struct transfer transfer = {.op = op, .problems = json_array()};
+    struct transfer transfer = {
+        .op = op, .account = {ph_op_address(op, user), user}, .problems = json_array()};
     result = open_place(op, &directory);
     if (result == PH_OK) {
         result = remove_leftovers(directory, op->err);
     }
     if (result == PH_OK) {
-        result = write_folder(&transfer, directory, user, &counts);
+        result = write_folder(&transfer, directory, &counts);
     }
     arrive(&transfer, result, counts.messages, counts.octets);
     json_object_update_new(op->result, figures(counts.messages, counts.octets));
@@ -356,7 +360,7 @@ int ph_op_account_import(struct ph_operation *op)
 {
     struct ph_import_counts counts = {0};
     const char *path;
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
         result = find_folder(op, &path);
@@ -364,9 +368,10 @@ int ph_op_account_import(struct ph_operation *op)
     if (result != PH_OK || op->is_rehearsal) {
         return result;
     }
-    struct transfer transfer = {.op = op, .problems = json_array()};
+    struct transfer transfer = {
+        .op = op, .account = {ph_op_address(op, user), user}, .problems = json_array()};
     struct ph_account_import store = {
-        .user = ph_arena_strdup(&op->arena, user),
+        .user = ph_arena_strdup(&op->arena, transfer.account.address),
         .is_dry = json_is_true(json_object_get(op->request->arguments, "dry-run")),
         .ask = ask,
         .ask_ctx = &transfer,

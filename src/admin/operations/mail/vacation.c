@@ -15,7 +15,7 @@ static json_t *text_or_null(struct ph_bytes text)
     return text.ptr == NULL ? json_null() : ph_op_string(text);
 }
 
-static int read_vacation(struct ph_operation *op, struct ph_bytes *out_user, struct ph_vacation *out_vacation)
+static int read_vacation(struct ph_operation *op, struct ph_id *out_user, struct ph_vacation *out_vacation)
 {
     const struct ph_access access = ph_op_access(op);
     int result = ph_op_user(op, out_user);
@@ -27,14 +27,15 @@ static int read_vacation(struct ph_operation *op, struct ph_bytes *out_user, str
 int ph_op_vacation_show(struct ph_operation *op)
 {
     struct ph_vacation vacation;
-    struct ph_bytes user;
+    struct ph_id user;
     int result = read_vacation(op, &user, &vacation);
     return result == PH_OK
-               ? ph_op_item(op, json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o}", "user", ph_op_string(user),
-                                          "away", vacation.is_enabled, "from", date_or_null(vacation.from_ms),
-                                          "until", date_or_null(vacation.to_ms), "subject",
-                                          text_or_null(vacation.subject), "text", text_or_null(vacation.text),
-                                          "html", text_or_null(vacation.html)))
+               ? ph_op_item(op,
+                            json_pack("{s:o, s:b, s:o, s:o, s:o, s:o, s:o}", "user",
+                                      ph_op_address_json(op, user), "away", vacation.is_enabled, "from",
+                                      date_or_null(vacation.from_ms), "until", date_or_null(vacation.to_ms),
+                                      "subject", text_or_null(vacation.subject), "text",
+                                      text_or_null(vacation.text), "html", text_or_null(vacation.html)))
                : result;
 }
 
@@ -90,7 +91,7 @@ int ph_op_vacation_set(struct ph_operation *op)
     /* "away" is the API's: what he says may be changed while he is there. */
     struct ph_vacation vacation = {.is_enabled =
                                        !json_is_false(json_object_get(op->request->arguments, "away"))};
-    struct ph_bytes user;
+    struct ph_id user;
     int result = ph_op_user(op, &user);
     result = result == PH_OK ? take_date(op, "from", "T00:00:00Z", &vacation.from_ms) : result;
     result = result == PH_OK ? take_date(op, "until", "T23:59:59Z", &vacation.to_ms) : result;
@@ -106,7 +107,7 @@ int ph_op_vacation_end(struct ph_operation *op)
 {
     const struct ph_access access = ph_op_access(op);
     struct ph_vacation vacation;
-    struct ph_bytes user;
+    struct ph_id user;
     int result = read_vacation(op, &user, &vacation);
     if (result == PH_OK && vacation.is_enabled) {
         vacation.is_enabled = false;

@@ -123,7 +123,7 @@ static int each_item(const struct ph_vault_item *item, void *ctx)
 
 int ph_op_deleted_list(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct search search = {.op = op};
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
@@ -161,7 +161,7 @@ static void report_restored(struct ph_operation *op, size_t restored, size_t cou
 
 static int restore_selected(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes to = {0};
     struct search search = {.op = op};
     size_t restored = 0;
@@ -183,7 +183,7 @@ static int restore_selected(struct ph_operation *op)
 
 static int restore_by_ids(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_bytes to = {0};
     struct ph_uuid *ids = NULL;
     size_t count = 0;
@@ -226,10 +226,8 @@ int ph_op_deleted_restore(struct ph_operation *op)
                        "deleted restore: with ids, --mailbox is the same as --into; give only one");
     }
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_bytes user = {0};
     const int result = has_ids ? restore_by_ids(op) : restore_selected(op);
-    if (result == PH_OK && ph_op_user(op, &user) == PH_OK &&
-        ph_deputies_of(accounts, user, &op->arena) != NULL) {
+    if (result == PH_OK && ph_deputies_of(accounts, op->user, &op->arena) != NULL) {
         ph_op_warn(
             op, "a mailbox that was created again is hidden from the user's deputies: see `mailbox rights`");
     }
@@ -258,14 +256,14 @@ static struct ph_op_progress progress_of(const struct purging *purging)
     };
 }
 
-static int count_user(struct ph_bytes user, void *ctx)
+static int count_user(struct ph_id user, void *ctx)
 {
     (void)user;
     ((struct purging *)ctx)->users_all++;
     return PH_OK;
 }
 
-static int purge_user(struct ph_bytes user, void *ctx)
+static int purge_user(struct ph_id user, void *ctx)
 {
     struct purging *purging = ctx;
     struct ph_operation *op = purging->op;
@@ -287,7 +285,7 @@ static int purge_user(struct ph_bytes user, void *ctx)
 
 static int purge_some(struct ph_operation *op)
 {
-    struct ph_bytes user;
+    struct ph_id user;
     struct ph_uuid *ids = NULL;
     size_t count = 0;
     size_t deleted = 0;
@@ -315,7 +313,7 @@ int ph_op_deleted_purge(struct ph_operation *op)
         .is_dry_run = json_is_true(json_object_get(op->request->arguments, "dry-run")),
     };
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     unsigned days = 0;
     int result = ph_op_days_or(op, op->admin->vault_days, DAYS_MAX, &days);
     if (result == PH_OK && json_object_get(op->request->arguments, "user") != NULL) {
@@ -334,7 +332,7 @@ int ph_op_deleted_purge(struct ph_operation *op)
     if (days > 0) {
         ph_op_warn_of_clock(op);
     }
-    if (user.len > 0) {
+    if (ph_id_is_set(user)) {
         purging.users_all = 1;
         result = purge_user(user, &purging);
     } else {

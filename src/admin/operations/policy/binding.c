@@ -27,8 +27,7 @@ static int refuse(const struct ph_rule_job *job, const struct ph_rule_type *type
 /* Returns the scope of the ACCOUNT or DOMAIN in TERM. */
 static struct ph_scope scope_of(const struct ph_rule_job *job, struct ph_bytes term)
 {
-    const struct ph_bytes name = ph_term_name(job->admin->accounts, term, job->arena);
-    return ph_scope_of(job->admin->accounts, ph_bytes_eq(name, term) ? PH_BYTES("") : name, name, job->arena);
+    return ph_scope_of(job->admin->accounts, ph_term_id(term), term, job->arena);
 }
 
 /* Returns another rule of the site that RULE would weaken, or NULL. Every further poster opens a group to more senders. */
@@ -100,23 +99,24 @@ static int check_restrictions(const struct ph_rule_job *job, struct ph_bytes own
     return PH_OK;
 }
 
-int ph_rules_check_departure(const struct ph_rule_job *job, struct ph_bytes user, struct ph_bytes new_name)
+int ph_rules_check_departure(const struct ph_rule_job *job, struct ph_id user, struct ph_bytes new_name)
 {
     struct ph_accounts *accounts = job->admin->accounts;
     const struct ph_account_job account = {
         .admin = job->admin, .user = user, .arena = job->arena, .err = job->err};
     int result = ph_account_learn_changes(job->admin, job->err);
-    /* An interrupted rename or removal must be completed in any case. */
+    /* An interrupted removal must be completed in any case. */
     if (result != PH_OK || ph_account_check_settled(accounts, user, NULL) != PH_OK) {
         return result;
     }
     result = ph_account_check_own_settings(&account);
-    const struct ph_bytes owners[] = {ph_term_account(accounts, user, job->arena), user};
+    const struct ph_bytes owners[] = {ph_term_account(user, job->arena), ph_term_holder(user, job->arena)};
     for (size_t i = 0; result == PH_OK && i < sizeof owners / sizeof owners[0]; i++) {
         result = check_restrictions(job, owners[i], PH_BYTES(""));
     }
     return result == PH_OK && new_name.len > 0
-               ? check_restrictions(job, ph_term_domain(user), ph_term_domain(new_name))
+               ? check_restrictions(job, ph_term_domain(ph_user_name(accounts, user)),
+                                    ph_term_domain(new_name))
                : result;
 }
 
@@ -129,7 +129,8 @@ static bool is_exception(const struct ph_rule_job *job, enum ph_account_state ki
     const struct ph_scope scope = scope_of(job, other->subject);
     const bool is_within = ph_bytes_eq(rule->subject, scope.terms[PH_SCOPE_SITE]) ||
                            ph_bytes_eq(rule->subject, scope.terms[PH_SCOPE_DOMAIN]);
-    return is_within && other->author == PH_AUTHOR_SITE && ph_policy_is_weakest(other);
+    return is_within && !ph_rule_is_removed(job, other->subject) && other->author == PH_AUTHOR_SITE &&
+           ph_policy_is_weakest(other);
 }
 
 const char *ph_rule_exceptions(const struct ph_rule_job *job, const struct ph_rule_type *type,

@@ -82,7 +82,7 @@ static bool is_on_path(struct ph_operation *op, const struct ph_journal *journal
         is_found = is_affected(op, one->address, name);
     }
     for (unsigned i = 0; !is_found && i < journal->targets.count; i++) {
-        is_found = is_affected(op, journal->targets.list[i].user, name);
+        is_found = is_affected(op, ph_op_address(op, journal->targets.list[i].user), name);
     }
     return is_found;
 }
@@ -106,13 +106,14 @@ int ph_op_journal_check_caller(struct ph_operation *op, struct ph_bytes name)
     return PH_OK;
 }
 
-int ph_op_journal_check_target(struct ph_operation *op, struct ph_bytes user)
+int ph_op_journal_check_target(struct ph_operation *op, struct ph_id user)
 {
+    const struct ph_bytes address = ph_op_address(op, user);
     for (const struct ph_journal *journal = ph_journals_list(op); journal != NULL; journal = journal->next) {
         const struct ph_targets *targets = &journal->targets;
         if (targets->passed != NULL && targets->count == 1 && targets->outside_count == 0 &&
-            ph_bytes_eq(targets->list[0].user, user) && !ph_bytes_eq(journal->of, user) &&
-            !ph_bytes_eq(targets->address, user)) {
+            ph_id_eq(targets->list[0].user, user) && !ph_bytes_eq(journal->of, address) &&
+            !ph_bytes_eq(targets->address, address)) {
             return refuse(op, journal, "through an alias, the user");
         }
     }

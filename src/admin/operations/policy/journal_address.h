@@ -10,6 +10,6 @@ int ph_op_journal_check_caller(struct ph_operation *op, struct ph_bytes name) PH
 /* Refuses to remove MAPPING if it is the last one of an address that a journal's mail passes through. */
 int ph_op_journal_check_mapping(struct ph_operation *op, const struct ph_mapping *mapping) PH_MUST_USE;
 /* Refuses to end the mail of USER if they are the only target of a journal's alias. */
-int ph_op_journal_check_target(struct ph_operation *op, struct ph_bytes user) PH_MUST_USE;
+int ph_op_journal_check_target(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
 
 #endif

@@ -21,8 +21,10 @@ static int describe(struct ph_operation *op, struct ph_route_table *table, const
     const char *domain = ph_domain_to_ascii(written, ascii) ? ascii : ph_arena_strdup(arena, written);
     *out_text = ph_route_table_describe(table, sender, domain, &hop, arena);
     if (rule.value.len > 0) {
-        *out_text = ph_arena_printf(arena, "route %s: %s%s", ph_arena_strdup(arena, rule.subject),
-                                    hop.kind == PH_HOP_DEFAULT ? "default, so " : "", *out_text);
+        *out_text =
+            ph_arena_printf(arena, "route %s: %s%s",
+                            ph_arena_strdup(arena, ph_term_name(admin->accounts, rule.subject, arena)),
+                            hop.kind == PH_HOP_DEFAULT ? "default, so " : "", *out_text);
     }
     return PH_OK;
 }
@@ -39,11 +41,12 @@ int ph_op_next_hop(struct ph_operation *op, const char *sender, struct ph_bytes 
     return table != NULL ? describe(op, table, sender, address, out_text) : PH_OK;
 }
 
-static bool has_route(const struct ph_rule *rules, const char *domain)
+static bool has_route(struct ph_operation *op, const struct ph_rule *rules, const char *domain)
 {
     for (const struct ph_rule *rule = rules; rule != NULL; rule = rule->next) {
+        const struct ph_bytes name = ph_term_name(op->admin->accounts, rule->subject, &op->arena);
         char ascii[PH_HOST_NAME_MAX];
-        if (ph_domain_to_ascii(ph_bytes_from(ph_term_domain(rule->subject), 1), ascii) &&
+        if (name.len > 0 && ph_domain_to_ascii(ph_bytes_from(ph_term_domain(name), 1), ascii) &&
             strcmp(ascii, domain) == 0) {
             return true;
         }
@@ -52,6 +55,7 @@ static bool has_route(const struct ph_rule *rules, const char *domain)
 }
 
 struct unrouted {
+    struct ph_operation *op;
     const struct ph_rule *rules;
     json_t *domains;
 };
@@ -60,7 +64,7 @@ static int take_domain(struct ph_bytes domain, void *ctx)
 {
     const struct unrouted *unrouted = ctx;
     char ascii[PH_HOST_NAME_MAX];
-    if (ph_domain_to_ascii(domain, ascii) && !has_route(unrouted->rules, ascii)) {
+    if (ph_domain_to_ascii(domain, ascii) && !has_route(unrouted->op, unrouted->rules, ascii)) {
         json_object_set_new(unrouted->domains, ascii, json_true());
     }
     return PH_OK;
@@ -68,7 +72,7 @@ static int take_domain(struct ph_bytes domain, void *ctx)
 
 int ph_op_unrouted_domains(struct ph_operation *op)
 {
-    struct unrouted unrouted = {ph_rules_of(op->admin->accounts, PH_RULE_ROUTE, PH_BYTES(""), &op->arena),
+    struct unrouted unrouted = {op, ph_rules_of(op->admin->accounts, PH_RULE_ROUTE, PH_BYTES(""), &op->arena),
                                 json_object()};
     json_object_set_new(op->result, "unrouted_domains", unrouted.domains);
     return ph_domain_list(op->admin->accounts, take_domain, &unrouted, op->err);

@@ -47,7 +47,7 @@ int ph_op_retention_estimate(struct ph_operation *op, const struct ph_rule *chan
     if (ph_bytes_starts(change->subject, PH_BYTES("@"))) {
         options.domain = name;
     } else if (!ph_bytes_eq(change->subject, PH_BYTES(PH_RULE_SITE))) {
-        options.user = name;
+        options.user = ph_term_id(change->subject);
     }
     const int result = ph_op_run_expiry(op, &options, out_counts);
     put_notice(op, out_counts);
@@ -57,7 +57,12 @@ int ph_op_retention_estimate(struct ph_operation *op, const struct ph_rule *chan
 static const char *vault_warning(struct ph_operation *op, const struct ph_rule *rule)
 {
     const struct ph_rule_job job = ph_op_rule_job(op);
-    return ph_holds_of(op->admin->accounts, ph_rule_name_of(&job, rule->subject), &op->arena) != NULL
+    const struct ph_id user = ph_term_id(rule->subject);
+    const struct ph_legal_hold *holds =
+        ph_id_is_set(user)
+            ? ph_holds_of(op->admin->accounts, user, &op->arena)
+            : ph_holds_of_domain(op->admin->accounts, ph_rule_name_of(&job, rule->subject), &op->arena);
+    return holds != NULL
                ? "the vault is off (vault.days), so mail that this rule deletes is kept only until the legal hold ends"
                : "the vault is off (vault.days), so mail that this rule deletes cannot be restored, unless it is under a legal hold";
 }
@@ -99,7 +104,7 @@ int ph_op_retention_remove(struct ph_operation *op)
 
 /* ---- A user who moves to another domain ---- */
 
-static void warn_of_rule(struct ph_operation *op, struct ph_bytes user, const struct ph_rule *rule)
+static void warn_of_rule(struct ph_operation *op, struct ph_id user, const struct ph_rule *rule)
 {
     const struct ph_admin *admin = op->admin;
     const struct ph_expire_options options = {.accounts = admin->accounts,
@@ -127,21 +132,22 @@ int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, str
                               bool keeps_old_address)
 {
     struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_id user = ph_op_id_of(op, from);
     struct ph_expire_folders folders = {0};
     struct ph_error ignored = {0}; /* a damaged mailbox must not prevent the rename */
     if (ph_rules_exist(accounts, PH_RULE_RETENTION)) {
-        (void)!ph_expire_folders_read(op->admin->mailboxes, from, &op->arena, &folders, &ignored);
+        (void)!ph_expire_folders_read(op->admin->mailboxes, user, &op->arena, &folders, &ignored);
     }
     const struct ph_rule **before = (const struct ph_rule **)ph_arena_alloc(
         &op->arena, (folders.list.count + 1) * sizeof(const struct ph_rule *));
     for (size_t i = 0; i < folders.list.count; i++) {
-        before[i] = ph_retention_find(accounts, from, &folders.list.items[i].level, NULL, &op->arena);
+        before[i] = ph_retention_find(accounts, user, &folders.list.items[i].level, NULL, &op->arena);
     }
     const int result = ph_user_rename(op->admin, from, to, keeps_old_address, op->err);
     const struct ph_rule *shortest = NULL;
     for (size_t i = 0; result == PH_OK && i < folders.list.count; i++) {
         const struct ph_rule *rule =
-            ph_retention_find(accounts, to, &folders.list.items[i].level, NULL, &op->arena);
+            ph_retention_find(accounts, user, &folders.list.items[i].level, NULL, &op->arena);
         const unsigned days = ph_retention_days(rule);
         if (ph_retention_weakens(before[i], rule) &&
             (shortest == NULL || days < ph_retention_days(shortest))) {
@@ -149,7 +155,7 @@ int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, str
         }
     }
     if (shortest != NULL) {
-        warn_of_rule(op, to, shortest);
+        warn_of_rule(op, user, shortest);
     }
     ph_array_fini(&folders.list);
     return result;

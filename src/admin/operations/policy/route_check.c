@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `route test`: passes a small message through the pipeline as a dry run, and lists its outcomes. */
 #include "account/unicode.h"
-#include "account/user_name.h"
 #include "admin/core/redaction.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
@@ -49,22 +48,22 @@ static int read_client(struct ph_operation *op, struct test *test)
 static int read_origin(struct ph_operation *op, struct test *test)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_bytes user = {0};
+    struct ph_id user = PH_NO_ID;
     struct ph_bytes name = {0};
     if (json_object_get(op->request->arguments, "user") != NULL) {
         PH_TRY(ph_op_user(op, &user));
-    } else if (ph_user_canonical(accounts, test->from, &op->arena, &user, NULL) != PH_OK ||
-               ph_user_check(accounts, user, NULL) != PH_OK) {
-        user.len = 0;
+    } else if (ph_user_find(accounts, test->from, &op->arena, &user, NULL) != PH_OK) {
+        user = PH_NO_ID;
     }
-    PH_TRY(ph_op_text_or(op, "origin", ph_bytes_str(user.len > 0 ? "submission" : "smtp"), &name));
+    PH_TRY(ph_op_text_or(op, "origin", ph_bytes_str(ph_id_is_set(user) ? "submission" : "smtp"), &name));
     for (unsigned entry = PH_ENTRY_UNKNOWN + 1; entry <= PH_ENTRY_SENDMAIL; entry++) {
         const bool is_logged_in = (ph_entry_info(entry)->rules & PH_ORIGIN_LOGGED_IN) != 0;
         if (ph_bytes_eq(name, ph_bytes_str(ph_entry_info(entry)->name))) {
             test->origin.entry = (enum ph_entry)entry;
-            test->origin.account = is_logged_in ? user : PH_BYTES("");
-            return is_logged_in && user.len == 0 ? ph_fail(op->err, PH_EINVALID, "this origin needs a user")
-                                                 : PH_OK;
+            test->origin.account = is_logged_in ? user : PH_NO_ID;
+            return is_logged_in && !ph_id_is_set(user)
+                       ? ph_fail(op->err, PH_EINVALID, "this origin needs a user")
+                       : PH_OK;
         }
     }
     return ph_fail(op->err, PH_EINVALID,
@@ -75,10 +74,11 @@ static int read_origin(struct ph_operation *op, struct test *test)
 static void run(struct ph_operation *op, const struct test *test, struct ph_delivery *delivery)
 {
     const struct ph_trace trace = {.protocol = "local", .tls = "", .is_utf8 = true};
-    const char *text =
-        ph_arena_printf(&op->arena, "From: <%s>\r\nTo: <%s>\r\nSubject: Test\r\n\r\nTest\r\n",
-                        ph_arena_strdup(&op->arena, test->from.len > 0 ? test->from : test->origin.account),
-                        ph_arena_strdup(&op->arena, test->to));
+    const char *text = ph_arena_printf(
+        &op->arena, "From: <%s>\r\nTo: <%s>\r\nSubject: Test\r\n\r\nTest\r\n",
+        ph_arena_strdup(&op->arena,
+                        test->from.len > 0 ? test->from : ph_op_address(op, test->origin.account)),
+        ph_arena_strdup(&op->arena, test->to));
     unsigned index;
     ph_delivery_set_dry_run(delivery);
     ph_delivery_set_sender_verified(delivery);
@@ -97,7 +97,8 @@ static json_t *text_of(const char *text)
 static int put_outcome(struct ph_operation *op, const struct test *test, const struct ph_outcome *one)
 {
     const bool is_stored = strcmp(one->event, "stored") == 0;
-    const bool is_private = one->owner.len > 0 && !ph_grant_covers_text(op->request->grant, one->owner);
+    const bool is_private =
+        ph_id_is_set(one->owner) && !ph_grant_covers_text(op->request->grant, ph_op_address(op, one->owner));
     const char *recipient = is_private && one->recipient != NULL ? PH_REDACTED : one->recipient;
     const char *next_hop = "";
     if (one->route_sender != NULL) {
@@ -105,7 +106,7 @@ static int put_outcome(struct ph_operation *op, const struct test *test, const s
     }
     return ph_op_item(op, json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "origin",
                                     ph_entry_info(test->origin.entry)->name, "event", one->event, "user",
-                                    ph_op_string(one->user), "mailbox",
+                                    ph_op_string(ph_op_address(op, one->user)), "mailbox",
                                     ph_op_mailbox_string(op, is_stored ? one->mailbox : PH_BYTES("")),
                                     "recipient", text_of(recipient), "next_hop", text_of(next_hop), "reason",
                                     text_of(one->reason)));

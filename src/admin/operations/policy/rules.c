@@ -10,6 +10,7 @@
 #include <assert.h>
 
 #include "account/domain_settings.h"
+#include "account/mapping/holders.h"
 #include "admin/account/account_data.h"
 #include "admin/account/withdrawn.h"
 #include "admin/operations/accounts/access.h"
@@ -181,7 +182,8 @@ static void adopt_spelling(const struct request *request, struct ph_rule *rule)
                       : ph_rules_of(job->admin->accounts, request->type->kind, PH_BYTES(""), job->arena);
          stored != NULL; stored = stored->next) {
         if (ph_rule_names_eq(&request->fields[PH_RULE_SUBJECT], stored->subject, rule->subject) &&
-            ph_rule_names_eq(&request->fields[PH_RULE_KEY], stored->key, rule->key)) {
+            ph_rule_names_eq(&request->fields[PH_RULE_KEY], stored->key, rule->key) &&
+            !ph_rule_has_ended(job, stored)) {
             rule->subject = stored->subject;
             rule->key = stored->key;
             return;
@@ -246,7 +248,8 @@ static int select_new(struct request *request)
 
 static bool is_visible(const struct request *request, const struct ph_rule *rule)
 {
-    if (request->type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key)) {
+    if ((request->type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key)) ||
+        ph_rule_has_ended(&request->job, rule)) {
         return false;
     }
     const struct ph_bytes owner = ph_rule_owner(request->type->kind, rule);
@@ -264,10 +267,13 @@ static int select_stored(struct request *request)
             result = ph_rule_spell(job, &request->fields[part], request->texts[part], &names[part]);
         }
     }
-    const bool may_be_account = (request->fields[PH_RULE_SUBJECT].forms & PH_FORM_USER) != 0;
-    const struct ph_bytes subject = may_be_account || !ph_utf8_is_ascii(names[PH_RULE_SUBJECT].term)
-                                        ? PH_BYTES("")
-                                        : names[PH_RULE_SUBJECT].term;
+    const unsigned forms = request->fields[PH_RULE_SUBJECT].forms;
+    struct ph_bytes subject = names[PH_RULE_SUBJECT].term;
+    if ((forms & PH_FORM_USER) != 0 || !ph_utf8_is_ascii(subject)) {
+        subject = PH_BYTES("");
+    } else if (names[PH_RULE_SUBJECT].form == PH_FORM_ADDRESS && (forms & PH_FORM_FOREIGN) == 0) {
+        subject = ph_term_holder(ph_user_id(job->admin->accounts, subject), job->arena);
+    }
     for (const struct ph_rule *rule =
              ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
          result == PH_OK && rule != NULL; rule = rule->next) {
@@ -369,6 +375,19 @@ static int check_room(const struct request *request)
                          CUSTOMER_SENDERS_MAX, stored);
 }
 
+/* A route or a grant for one of a user's addresses ends with the user. */
+static int attach_subjects(const struct request *request)
+{
+    const struct ph_rule_job *job = &request->job;
+    for (const struct ph_rule *rule = request->rules; rule != NULL; rule = rule->next) {
+        if (ph_term_is_holder(rule->subject)) {
+            PH_TRY(ph_address_attach_to_user(job->admin->accounts, ph_rule_name_of(job, rule->subject),
+                                             job->err));
+        }
+    }
+    return PH_OK;
+}
+
 int ph_op_rule_add(struct ph_operation *op)
 {
     struct request request;
@@ -383,9 +402,10 @@ int ph_op_rule_add(struct ph_operation *op)
         /* A deputy's rights apply only to stored mailboxes, and a new user's INBOX is not stored yet. */
         struct ph_mailbox inbox;
         PH_TRY(ph_mailbox_open_made(op->admin->mailboxes, &(struct ph_access){.is_administrator = true},
-                                    ph_rule_name_of(&request.job, request.rules->subject), PH_BYTES("INBOX"),
-                                    &op->arena, &inbox, op->err));
+                                    ph_term_id(request.rules->subject), PH_BYTES("INBOX"), &op->arena, &inbox,
+                                    op->err));
     }
+    PH_TRY(attach_subjects(&request));
     PH_TRY(store_selected(&request, false));
     if (request.rules != NULL && ph_op_author(op->request) == PH_AUTHOR_SITE) {
         ph_op_warn(op, ph_rule_exceptions(&request.job, request.type, request.rules));
@@ -394,8 +414,9 @@ int ph_op_rule_add(struct ph_operation *op)
         warn_of_relay_domain(&request);
     }
     if (request.type->kind == PH_RULE_SEND_AS && request.rules != NULL &&
+        ph_term_is_holder(request.rules->subject) &&
         ph_recipient_is_missing(op->admin->accounts, op->admin->subaddress_separator,
-                                request.rules->subject)) {
+                                ph_rule_name_of(&request.job, request.rules->subject))) {
         ph_op_warn(op, "no user, alias or group has this address, so replies and bounces will not arrive");
     }
     return request.type->kind == PH_RULE_POSTER && !ph_op_flag(op, "removed") ? drop_removed_posters(&request)
@@ -439,7 +460,7 @@ int ph_op_rule_remove(struct ph_operation *op)
     }
     PH_TRY(store_selected(&request, true));
     if (request.rules != NULL && (kind == PH_RULE_DEPUTY || kind == PH_RULE_SEND_AS)) {
-        ph_op_warn_of_remaining_access(op, ph_rule_name_of(&request.job, request.rules->subject),
+        ph_op_warn_of_remaining_access(op, ph_term_id(request.rules->subject),
                                        ph_rule_name_of(&request.job, request.rules->key), PH_BYTES(""));
     }
     return PH_OK;

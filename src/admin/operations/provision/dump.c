@@ -93,7 +93,9 @@ static int add_access(struct ph_operation *op, const char *user, const struct ph
     const int result = ph_provision_read_grantees(op, user, grantees);
     const struct ph_rule_job job = ph_op_rule_job(op);
     for (const char **name = ph_provision_sorted_keys(op, grantees); *name != NULL; name++) {
-        if (ph_user_check(op->admin->accounts, ph_bytes_str(*name), NULL) == PH_ENOTFOUND &&
+        struct ph_id grantee;
+        if (ph_user_find(op->admin->accounts, ph_bytes_str(*name), &op->arena, &grantee, NULL) ==
+                PH_ENOTFOUND &&
             ph_rule_check_group(&job, ph_bytes_str(*name)) == PH_ENOTFOUND) {
             json_object_del(grantees, *name); /* a group that has lost its members */
         }
@@ -116,7 +118,8 @@ static int add_access(struct ph_operation *op, const char *user, const struct ph
         if (text.scram.len > 0) {
             json_object_set_new(out, "scram", ph_op_string(text.scram));
         }
-        const enum ph_second_factor factor = ph_second_factor_of(op->admin->accounts, ph_bytes_str(user));
+        const enum ph_second_factor factor =
+            ph_second_factor_of(op->admin->accounts, ph_provision_id(op, user));
         if (factor != PH_SECOND_FACTOR_NONE) {
             json_object_set_new(out, "second_factor", json_string(ph_second_factor_name(factor)));
         }
@@ -128,7 +131,7 @@ static int put_user(const struct dump *dump, const char *user, struct ph_provisi
 {
     struct ph_operation *op = dump->op;
     struct ph_user_row row = {0};
-    const int result = ph_store_user_get(op->admin->db, ph_bytes_str(user), &op->arena, &row, op->err);
+    const int result = ph_store_user_get(op->admin->db, ph_provision_id(op, user), &op->arena, &row, op->err);
     if (result != PH_OK || ph_provision_is_in_directory(&row)) {
         return result == PH_ENOTFOUND ? PH_OK : result; /* removed since it was listed */
     }
@@ -180,7 +183,7 @@ static int put_mappings(const struct dump *dump)
     return result;
 }
 
-/* A group that has lost its members keeps its posters, which `apply` accepts only for a group that is listed. */
+/* A group can have posters before it has members, which `apply` accepts only if the group is listed. */
 static int put_empty_groups(const struct dump *dump)
 {
     const struct ph_rule_job job = ph_op_rule_job(dump->op);

@@ -171,9 +171,11 @@ enum ph_rule_author ph_provision_author(struct ph_provision_plan *plan, const js
 
 bool ph_provision_has_user(struct ph_provision_plan *plan, const char *name)
 {
-    const int result = ph_set_has(plan->users, name)
-                           ? PH_OK
-                           : ph_user_check(plan->op->admin->accounts, ph_bytes_str(name), plan->op->err);
+    struct ph_operation *op = plan->op;
+    struct ph_id user;
+    const int result = ph_set_has(plan->users, name) ? PH_OK
+                                                     : ph_user_find(op->admin->accounts, ph_bytes_str(name),
+                                                                    &op->arena, &user, op->err);
     return result != PH_ENOTFOUND && ph_provision_check(plan, NULL, name, result);
 }
 
@@ -205,8 +207,8 @@ static void plan_sections(struct ph_provision_plan *plan, const json_t *root)
     static const char *const sections[] = {"site",   "domains",  "users", "aliases",
                                            "groups", "forwards", "rules"};
     static void (*const parts[])(struct ph_provision_plan * plan, const json_t *root) = {
-        ph_provision_plan_domains, ph_provision_plan_users, ph_provision_plan_mappings,
-        ph_provision_plan_shared_mailboxes, ph_provision_plan_rules};
+        ph_provision_plan_domains,          ph_provision_plan_users, ph_provision_plan_mappings,
+        ph_provision_plan_shared_mailboxes, ph_provision_plan_rules, ph_provision_order_links};
     ph_provision_check_keys(plan, root, "the file", sections, sizeof sections / sizeof sections[0]);
     for (size_t i = 0; plan->result == PH_OK && i < sizeof parts / sizeof parts[0]; i++) {
         parts[i](plan, root);
@@ -243,7 +245,8 @@ int ph_op_apply_plan(struct ph_operation *op)
                                 &plan.leavers,
                                 &plan.empty_groups,
                                 &plan.skipped,
-                                &plan.emptied};
+                                &plan.emptied,
+                                &plan.routes};
     for (size_t i = 0; i < sizeof objects / sizeof objects[0]; i++) {
         *objects[i] = json_object();
     }
@@ -268,6 +271,8 @@ int ph_op_apply_plan(struct ph_operation *op)
     for (size_t i = 0; i < sizeof objects / sizeof objects[0]; i++) {
         json_decref(*objects[i]);
     }
+    ph_array_fini(&plan.additions.list);
+    ph_array_fini(&plan.removals.list);
     json_decref(root);
     return result;
 }

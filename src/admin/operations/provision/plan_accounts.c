@@ -103,7 +103,8 @@ static void check_customer(const struct section *section, const struct owner *ow
 
 static bool may_resume(struct ph_provision_plan *plan, const json_t *node, const char *user)
 {
-    const char *objection = ph_valid_after_resume_objection(plan->op->admin->accounts, ph_bytes_str(user));
+    const char *objection =
+        ph_valid_after_resume_objection(plan->op->admin->accounts, ph_provision_id(plan->op, user));
     if (objection != NULL) {
         ph_provision_warn(plan, node, "%s stays suspended, because %s", user, objection);
     }
@@ -312,12 +313,12 @@ void ph_provision_plan_domains(struct ph_provision_plan *plan, const json_t *roo
 static int check_not_renamed(struct ph_provision_plan *plan, struct ph_bytes user)
 {
     struct ph_operation *op = plan->op;
-    struct ph_bytes to = {0};
-    if (!ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_RENAMED, user, &op->arena,
-                              &to)) {
+    const struct ph_id previous = ph_address_row(ph_accounts_states(op->admin->accounts), user).previous;
+    if (!ph_user_is_current(op->admin->accounts, previous) ||
+        ph_bytes_eq(ph_op_address(op, previous), user)) {
         return PH_OK;
     }
-    const char *name = ph_arena_strdup(&op->arena, to);
+    const char *name = ph_op_address_text(op, previous);
     return ph_set_has(plan->users, name) || !ph_provision_has_user(plan, name)
                ? PH_OK
                : ph_fail(op->err, PH_ECONFLICT,
@@ -386,7 +387,7 @@ static void plan_user(const struct section *section, struct owner *user, size_t 
     struct ph_operation *op = plan->op;
     const json_t *node = user->node;
     struct ph_user_row row = {0};
-    int result = ph_store_user_get(op->admin->db, ph_bytes_str(user->name), &op->arena, &row, op->err);
+    int result = ph_store_user_get(op->admin->db, ph_provision_id(op, user->name), &op->arena, &row, op->err);
     user->is_new = result == PH_ENOTFOUND;
     if (ph_provision_skips_user(plan, node, user->name, user->is_new)) {
         return;
@@ -428,7 +429,8 @@ static void prune_users(struct ph_provision_plan *plan)
         if (ph_set_has(plan->users, *name) || ph_provision_has_state(op, PH_ACCOUNT_SHARED, *name)) {
             continue;
         }
-        const int result = ph_store_user_get(op->admin->db, ph_bytes_str(*name), &op->arena, &row, op->err);
+        const int result =
+            ph_store_user_get(op->admin->db, ph_provision_id(op, *name), &op->arena, &row, op->err);
         if (result == PH_ENOTFOUND || !ph_provision_check(plan, NULL, *name, result) ||
             ph_provision_is_in_directory(&row)) {
             continue;
@@ -499,7 +501,7 @@ static int add_revocation(const struct ph_mailbox *mailbox, void *ctx)
     struct ph_operation *op = unsharing->plan->op;
     const struct ph_bytes name =
         ph_mailbox_name_shown(mailbox->name, ph_mailboxes_separator(op->admin->mailboxes), &op->arena);
-    json_t *arguments = json_pack("{s:o, s:o, s:s}", "user", ph_op_string(mailbox->user), "name",
+    json_t *arguments = json_pack("{s:o, s:o, s:s}", "user", ph_op_address_json(op, mailbox->user), "name",
                                   ph_op_string(name), "identifier", unsharing->identifier);
     /* INBOX shows who has the mailbox, so it comes last. */
     (void)ph_provision_step(unsharing->plan,
@@ -522,11 +524,11 @@ static void prune_grantee(struct ph_provision_plan *plan, const json_t *node, co
         return;
     }
     const bool is_user = ph_provision_has_user(plan, name);
-    const struct ph_bytes term = is_user ? ph_term_account(accounts, ph_bytes_str(name), &op->arena)
-                                         : ph_bytes_str(ph_arena_printf(&op->arena, "g:%s", name));
-    if (ph_rule_get(accounts, PH_RULE_SEND_AS, ph_term_account(accounts, ph_bytes_str(mailbox), &op->arena),
-                    term, &op->arena)
-            .len > 0) {
+    const struct ph_id owner = ph_provision_id(op, mailbox);
+    const struct ph_bytes term =
+        (is_user ? ph_term_account : ph_term_group)(ph_provision_id(op, name), &op->arena);
+    if (ph_rule_get(accounts, PH_RULE_SEND_AS, ph_term_account(owner, &op->arena), term, &op->arena).len >
+        0) {
         json_object_set_new(plan->implied, ph_arena_printf(&op->arena, "%s\t%s", mailbox, name),
                             json_true()); /* not pruned twice */
         (void)ph_provision_step(plan, PH_PHASE_PRUNED_RULES, NULL, "send-as revoke",
@@ -536,8 +538,8 @@ static void prune_grantee(struct ph_provision_plan *plan, const json_t *node, co
                                   is_user ? name : ph_arena_printf(&op->arena, PH_ACL_GROUP "%s", name)};
     (void)ph_provision_check(plan, node, mailbox,
                              ph_mailbox_list(op->admin->mailboxes,
-                                             &(struct ph_access){.is_administrator = true},
-                                             ph_bytes_str(mailbox), add_revocation, &unsharing, op->err));
+                                             &(struct ph_access){.is_administrator = true}, owner,
+                                             add_revocation, &unsharing, op->err));
 }
 
 static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, const json_t *node)
@@ -570,8 +572,12 @@ static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, c
             {0, PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN}};
         if (!ph_set_has(stored, name) && !ph_provision_skips_grant(plan, &grant) &&
             ph_provision_check(plan, item, "shared_with", check_grantee(plan, mailbox, name))) {
-            (void)ph_provision_step(plan, PH_PHASE_SHARED_MAILBOXES, item, "shared-mailbox create",
-                                    json_pack("{s:s, s:s}", "address", mailbox, "group", name));
+            const struct ph_provision_link link = {
+                {ph_bytes_str(mailbox), ph_bytes_str(name), PH_MAPPING_ALIAS},
+                PH_PHASE_MAPPINGS,
+                "shared-mailbox create",
+                ph_json_number(item, "line")};
+            ph_array_push(&plan->additions.list, link);
         }
     }
     for (const char **name = ph_provision_sorted_keys(op, stored);

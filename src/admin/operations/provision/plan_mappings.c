@@ -5,11 +5,19 @@
 #include "account/domain_tenure.h"
 #include "account/mapping/planned.h"
 #include "admin/account/withdrawn.h"
+#include "admin/operations/accounts/missing_target.h"
 
-static json_t *arguments_of(unsigned type, const char *source, const char *target)
+static void add_link(struct ph_provision_plan *plan, enum ph_provision_phase phase, const json_t *node,
+                     unsigned type, const char *source, const char *target)
 {
-    return json_pack("{s:s, s:s, s:s}", "address", source, "target", target, "type",
-                     ph_provision_mapping_types[type].name);
+    struct ph_arena *arena = &plan->op->arena;
+    const struct ph_provision_link link = {
+        {ph_arena_bytes(arena, ph_bytes_str(source)), ph_arena_bytes(arena, ph_bytes_str(target)), type},
+        phase,
+        node == NULL ? "alias remove" : "alias add",
+        ph_json_number(node, "line")};
+    struct ph_provision_links *links = node == NULL ? &plan->removals : &plan->additions;
+    ph_array_push(&links->list, link);
 }
 
 /* ---- Reading the file ---- */
@@ -79,28 +87,15 @@ static bool is_planned(void *ctx, struct ph_bytes name)
     return strchr(text, '@') == NULL ? ph_set_has(plan->domains, text) : ph_provision_has_user(plan, text);
 }
 
-static enum ph_provision_phase phase_of(const struct ph_provision_plan *plan, unsigned type,
-                                        const char *source, const char *target)
+static enum ph_provision_phase phase_of(unsigned type, const char *source, const char *target)
 {
     if (strcmp(source, target) == 0) {
         return PH_PHASE_KEPT_COPIES;
     }
-    if (type == PH_MAPPING_FORWARD || ph_set_has(plan->new_shared, target)) {
+    if (type == PH_MAPPING_FORWARD) {
         return PH_PHASE_FORWARDS;
     }
-    return ph_set_has(plan->addresses, target) ? PH_PHASE_NESTED_MAPPINGS : PH_PHASE_MAPPINGS;
-}
-
-/* In a real run, `alias add` itself warns. */
-static void warn_of_missing_target(struct ph_provision_plan *plan, const json_t *node, const char *target)
-{
-    const char *domain = ph_provision_domain_of(target);
-    if (ph_op_flag(plan->op, "dry-run") && target[0] != '@' && ph_provision_has_domain(plan, domain) &&
-        !ph_set_has(plan->users, target) && !ph_set_has(plan->addresses, target) &&
-        (!ph_set_has(plan->stored_domains, domain) ||
-         ph_op_is_missing_target(plan->op, ph_bytes_str(target)))) {
-        ph_provision_warn(plan, node, "no user, alias or group has the address %s", target);
-    }
+    return source[0] == '@' && target[0] == '@' ? PH_PHASE_DOMAIN_ALIASES : PH_PHASE_MAPPINGS;
 }
 
 /* A leaver keeps aliases, and the forward of `user leave`. */
@@ -152,9 +147,7 @@ static void add_targets(struct ph_provision_plan *plan, unsigned type, const cha
             ph_provision_check(
                 plan, node, source,
                 ph_mapping_check_planned(op->admin->accounts, &mapping, &planned, &op->arena, op->err))) {
-            warn_of_missing_target(plan, node, target);
-            (void)ph_provision_step(plan, phase_of(plan, type, source, target), node, "alias add",
-                                    arguments_of(type, source, target));
+            add_link(plan, phase_of(type, source, target), node, type, source, target);
             added = node;
         }
     }
@@ -167,11 +160,13 @@ static void add_targets(struct ph_provision_plan *plan, unsigned type, const cha
 
 static bool is_left_by_rename(struct ph_operation *op, unsigned type, const char *source)
 {
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     const struct ph_bytes domain = ph_bytes_str(ph_provision_domain_of(source));
-    const struct ph_domain_rename *rename =
-        ph_domain_last_rename(ph_accounts_states(op->admin->accounts), domain, &op->arena);
-    return type == PH_MAPPING_ALIAS && (ph_provision_has_state(op, PH_ACCOUNT_RENAMED, source) ||
-                                        (rename != NULL && ph_bytes_eq(rename->from, domain)));
+    const struct ph_domain_rename *rename = ph_domain_last_rename(states, domain, &op->arena);
+    const struct ph_address_row row = ph_address_row(states, ph_bytes_str(source));
+    return type == PH_MAPPING_ALIAS &&
+           ((!ph_id_eq(row.previous, row.id) && ph_id_is_current(states, row.previous)) ||
+            (rename != NULL && ph_bytes_eq(rename->from, domain)));
 }
 
 /* Returns whether SOURCE loses all its stored targets of this type. */
@@ -195,12 +190,28 @@ static bool prune_targets(struct ph_provision_plan *plan, unsigned type, const c
     for (const char **target = ph_provision_sorted_keys(op, stored); *target != NULL; target++) {
         if (!ph_set_has(targets, *target) && !ph_json_flag(stored, *target)) {
             const bool is_copy = strcmp(source, *target) == 0;
-            (void)ph_provision_step(plan, is_copy ? PH_PHASE_PRUNED_COPIES : PH_PHASE_PRUNED_ADDRESSES, NULL,
-                                    "alias remove", arguments_of(type, source, *target));
+            add_link(plan, is_copy ? PH_PHASE_PRUNED_COPIES : PH_PHASE_PRUNED_ADDRESSES, NULL, type, source,
+                     *target);
             count++;
         }
     }
     return count == json_object_size(stored);
+}
+
+/* The mapping would end with its target, and the next run would refuse it. */
+static void check_kept_targets(struct ph_provision_plan *plan, json_t *sources)
+{
+    for (void *source = json_object_iter(sources); source != NULL;
+         source = json_object_iter_next(sources, source)) {
+        json_t *targets = json_object_iter_value(source);
+        for (void *at = json_object_iter(targets); at != NULL; at = json_object_iter_next(targets, at)) {
+            const char *target = json_object_iter_key(at);
+            if (target[0] != '@' && ph_set_has(plan->emptied, target)) {
+                ph_provision_error(plan, json_object_iter_value(at), "%s: --prune would remove its target %s",
+                                   json_object_iter_key(source), target);
+            }
+        }
+    }
 }
 
 static void prune(struct ph_provision_plan *plan, json_t *const wanted[PH_PROVISION_MAPPING_TYPES])
@@ -238,6 +249,99 @@ void ph_provision_plan_mappings(struct ph_provision_plan *plan, const json_t *ro
         prune(plan, wanted);
     }
     for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+        check_kept_targets(plan, wanted[type]);
         json_decref(wanted[type]);
+    }
+}
+
+/* ---- The order ---- */
+
+static const char *base_of(const struct ph_provision_plan *plan, struct ph_bytes address)
+{
+    struct ph_operation *op = plan->op;
+    return ph_arena_strdup(&op->arena,
+                           ph_policy_base_address(address, op->admin->subaddress_separator, &op->arena));
+}
+
+/* A new shared mailbox is the source of a link. */
+static bool is_added_earlier(const struct ph_provision_plan *plan, const char *name)
+{
+    return ph_set_has(plan->routes, name) ||
+           (ph_set_has(plan->users, name) && !ph_set_has(plan->new_shared, name) &&
+            !ph_provision_is_skipped(plan, name));
+}
+
+static bool exists_before_additions(void *ctx, const struct ph_mapping *mapping)
+{
+    struct ph_provision_plan *plan = ctx;
+    const char *target = ph_arena_strdup(&plan->op->arena, mapping->target);
+    const char *domain = ph_provision_domain_of(target);
+    const char *effect = NULL;
+    if (is_added_earlier(plan, target) || is_added_earlier(plan, base_of(plan, mapping->target)) ||
+        ph_set_has(plan->routes, strrchr(target, '@')) || !ph_provision_has_domain(plan, domain)) {
+        return true;
+    }
+    return ph_set_has(plan->stored_domains, domain) ? !ph_op_find_missing_target(plan->op, mapping, &effect)
+                                                    : ph_op_is_for_postmaster(plan->op, mapping);
+}
+
+static bool exists_after_removals(void *ctx, const struct ph_mapping *mapping)
+{
+    const struct ph_provision_plan *plan = ctx;
+    return !ph_set_has(plan->emptied, ph_arena_strdup(&plan->op->arena, mapping->target)) &&
+           !ph_set_has(plan->emptied, base_of(plan, mapping->target));
+}
+
+/* Returns the indexes of LINKS in an order in which they can be added, as far as *OUT_POSSIBLE. */
+static const size_t *order_of(struct ph_provision_plan *plan, const struct ph_provision_links *links,
+                              ph_target_test *exists, size_t *out_possible)
+{
+    const size_t count = links->list.count;
+    struct ph_mapping *mappings = ph_arena_alloc(&plan->op->arena, (count + 1) * sizeof *mappings);
+    size_t *order = ph_arena_alloc(&plan->op->arena, (count + 1) * sizeof *order);
+    for (size_t i = 0; i < count; i++) {
+        mappings[i] = links->list.items[i].mapping;
+    }
+    *out_possible = ph_op_order_mappings(plan->op, mappings, count, exists, plan, order);
+    return order;
+}
+
+static void add_step(struct ph_provision_plan *plan, const struct ph_provision_link *link)
+{
+    const bool is_mapping = ph_bytes_starts(ph_bytes_str(link->operation), PH_BYTES("alias "));
+    json_auto_t *node = json_pack("{s:I}", "line", link->line);
+    json_t *arguments = json_pack("{s:o, s:o, s:s*}", "address", ph_op_string(link->mapping.source),
+                                  is_mapping ? "target" : "group", ph_op_string(link->mapping.target), "type",
+                                  is_mapping ? ph_provision_mapping_types[link->mapping.type].name : NULL);
+    (void)ph_provision_step(plan, link->phase, node, link->operation, arguments);
+}
+
+/* A command may have removed all the targets of an alias in the file, which must not stop the other lines. */
+static void refuse(struct ph_provision_plan *plan, const struct ph_provision_link *link)
+{
+    struct ph_operation *op = plan->op;
+    const char *source = ph_arena_strdup(&op->arena, link->mapping.source);
+    const char *target = ph_arena_strdup(&op->arena, link->mapping.target);
+    json_auto_t *node = json_pack("{s:I}", "line", link->line);
+    if (ph_set_has(plan->addresses, target) || ph_provision_is_skipped(plan, target)) {
+        ph_provision_warn(plan, node, "%s does not get the target %s, because that leads to nobody", source,
+                          target);
+    } else {
+        (void)ph_provision_check(plan, node, source, ph_op_refuse_target(op, &link->mapping));
+    }
+}
+
+/* An alias takes the mappings that lead to it along, so the removals go in the opposite order. */
+void ph_provision_order_links(struct ph_provision_plan *plan, const json_t *root)
+{
+    (void)root;
+    size_t possible = 0;
+    const size_t *order = order_of(plan, &plan->additions, exists_before_additions, &possible);
+    for (size_t i = 0; i < plan->additions.list.count; i++) {
+        (i < possible ? add_step : refuse)(plan, &plan->additions.list.items[order[i]]);
+    }
+    order = order_of(plan, &plan->removals, exists_after_removals, &possible);
+    for (size_t i = plan->removals.list.count; i > 0; i--) {
+        add_step(plan, &plan->removals.list.items[order[i - 1]]);
     }
 }

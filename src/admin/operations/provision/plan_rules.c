@@ -88,8 +88,16 @@ static void add_step(const struct rules *rules, const struct ph_provision_rule *
                            identity_of(rules, rule), verbs);
         return;
     }
-    const enum ph_provision_phase phase =
+    enum ph_provision_phase phase =
         rules->type->kind == PH_RULE_FORWARD_TO ? PH_PHASE_EXCEPTIONS : PH_PHASE_RULES;
+    if (node != NULL && rules->type->kind == PH_RULE_ROUTE) { /* its address may be a target */
+        const char *name = rule->names[PH_RULE_SUBJECT];
+        json_object_set_new(
+            rules->plan->routes,
+            ph_arena_printf(rules->job.arena, "%s%s", strchr(name, '@') == NULL ? "@" : "", name),
+            json_true());
+        phase = PH_PHASE_ROUTES;
+    }
     (void)ph_provision_step(rules->plan, node == NULL ? PH_PHASE_PRUNED_RULES : phase, node, operation,
                             arguments);
 }

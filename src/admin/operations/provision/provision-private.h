@@ -83,6 +83,8 @@ int ph_provision_read_grantees(struct ph_operation *op, const char *user, json_t
 /* Returns the sorted rules of TYPE, without those that name a removed account, except posters. DOMAINS is the set of local domains. */
 struct ph_provision_rules ph_provision_read_rules(struct ph_operation *op, const struct ph_rule_type *type,
                                                   const json_t *domains);
+/* Returns the id that the address NAME stands for. */
+struct ph_id ph_provision_id(struct ph_operation *op, const char *name);
 bool ph_provision_has_state(struct ph_operation *op, enum ph_account_state state, const char *name);
 bool ph_provision_is_in_directory(const struct ph_user_row *row);
 
@@ -93,11 +95,11 @@ enum ph_provision_phase {
     PH_PHASE_DOMAINS,
     PH_PHASE_USERS,
     PH_PHASE_LEAVERS,
-    PH_PHASE_MAPPINGS,
-    PH_PHASE_NESTED_MAPPINGS, /* their targets are aliases or groups */
-    PH_PHASE_SHARED_MAILBOXES,
+    PH_PHASE_DOMAIN_ALIASES,
+    PH_PHASE_ROUTES,
+    PH_PHASE_MAPPINGS, /* also shared mailboxes; each comes after its target */
     PH_PHASE_SETTINGS,
-    PH_PHASE_FORWARDS, /* also the mappings to new shared mailboxes */
+    PH_PHASE_FORWARDS,
     PH_PHASE_KEPT_COPIES,
     PH_PHASE_RULES,
     PH_PHASE_PRUNED_RULES,
@@ -106,6 +108,17 @@ enum ph_provision_phase {
     PH_PHASE_RESTRICTIONS,  /* isolation, and the limits of new domains, which would refuse earlier steps */
     PH_PHASE_EXCEPTIONS,    /* one for forwards to another customer needs isolation */
     PH_PHASE_COUNT
+};
+
+/* A step that gives an address a target, or takes one away. Its place depends on the other steps. */
+struct ph_provision_link {
+    struct ph_mapping mapping;
+    enum ph_provision_phase phase;
+    const char *operation;
+    json_int_t line;
+};
+struct ph_provision_links {
+    PH_ARRAY(struct ph_provision_link) list;
 };
 
 struct ph_provision_plan {
@@ -134,6 +147,10 @@ struct ph_provision_plan {
     json_t *empty_groups; /* the set of those that are listed without a target */
     json_t *skipped;      /* the set of users and domains whose lines do not apply */
     json_t *emptied;      /* the set of aliases and groups that pruning removes */
+    json_t *routes;       /* the set of addresses and "@domain" that steps give a route */
+
+    struct ph_provision_links additions;
+    struct ph_provision_links removals;
 };
 
 /* NODE gives the line, and may be NULL. */
@@ -171,6 +188,8 @@ void ph_provision_plan_users(struct ph_provision_plan *plan, const json_t *root)
 void ph_provision_plan_mappings(struct ph_provision_plan *plan, const json_t *root);
 void ph_provision_plan_shared_mailboxes(struct ph_provision_plan *plan, const json_t *root);
 void ph_provision_plan_rules(struct ph_provision_plan *plan, const json_t *root);
+/* Turns the links into steps, so that each target exists when it is named. */
+void ph_provision_order_links(struct ph_provision_plan *plan, const json_t *root);
 
 /* Reads the entry "author" of a rule, or a member of a user's "authors". NODE may be NULL. */
 enum ph_rule_author ph_provision_author(struct ph_provision_plan *plan, const json_t *node);

@@ -4,7 +4,6 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
-#include "account/identity.h"
 #include "account/old_names.h"
 #include "admin/account/withdrawn.h"
 #include "admin/operations/provision/provision-private.h"
@@ -78,11 +77,11 @@ bool ph_provision_skips_user(struct ph_provision_plan *plan, const json_t *node,
         json_object_set_new(plan->skipped, user, json_true());
         return true;
     }
-    const bool was_removed =
-        is_new && ((ph_provision_has_state(op, PH_ACCOUNT_REMOVED, user) &&
-                    !ph_provision_has_state(op, PH_ACCOUNT_RENAMED, user)) ||
-                   ph_identity_was_removed(states, ph_identity_latest(states, ph_bytes_str(user), &op->arena),
-                                           &op->arena));
+    const struct ph_address_row row = ph_address_row(states, ph_bytes_str(user));
+    /* In a keyspace shared with James, the id of a removed user stays current. An alias that has ended has a note. */
+    const bool was_removed = is_new && ph_id_is_set(row.previous) &&
+                             (ph_id_eq(row.previous, row.id) || !ph_id_is_current(states, row.previous)) &&
+                             withdrawal_of(plan, PH_RECORD_ALIASES, user, "") < row.since_us;
     if (!was_removed || !skip_name(plan, node, user, "was removed", "user add")) {
         return false;
     }
@@ -110,7 +109,7 @@ static const char *refusal_of(struct ph_provision_plan *plan, const char *user, 
     }
     return (events & PH_ACCOUNT_LOCKDOWN) != 0 && !has_left &&
                    ph_provision_has_state(plan->op, PH_ACCOUNT_SUSPENDED, user) &&
-                   ph_valid_after_get(plan->op->admin->accounts, ph_bytes_str(user)) != 0
+                   ph_valid_after_get(plan->op->admin->accounts, ph_provision_id(plan->op, user)) != 0
                ? "is locked down"
                : NULL;
 }
@@ -129,9 +128,10 @@ static const char *user_of(struct ph_provision_plan *plan, const char *name)
     if (ph_account_state_is_used(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_CLOSED) &&
         ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, user, &op->arena, &targets,
                             &(struct ph_error){0}) == PH_OK &&
-        targets.owner.len > 0 &&
-        ph_provision_has_state(op, PH_ACCOUNT_CLOSED, ph_arena_strdup(&op->arena, targets.owner))) {
-        return ph_arena_strdup(&op->arena, targets.owner);
+        ph_id_is_set(targets.owner) &&
+        ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_CLOSED, targets.owner.text,
+                             NULL, NULL)) {
+        return ph_op_address_text(op, targets.owner);
     }
     (void)ph_provision_check(plan, NULL, name,
                              ph_address_follow_aliases(op->admin->accounts, &user, &op->arena, op->err));
@@ -143,15 +143,9 @@ static const char *user_of(struct ph_provision_plan *plan, const char *name)
 /* Reports whether NAME, which may be NULL, is a user who got that address after AT_US. */
 static bool is_later_holder(struct ph_provision_plan *plan, const char *name, uint64_t at_us)
 {
-    struct ph_operation *op = plan->op;
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    if (at_us == 0 || name == NULL || !ph_provision_has_state(op, PH_ACCOUNT_HOLDERS, name) ||
-        !ph_provision_has_user(plan, name)) {
-        return false;
-    }
-    const struct ph_holder holder = ph_identity_at(states, ph_bytes_str(name), at_us, &op->arena);
-    return holder.is_vacant ||
-           !ph_bytes_eq(holder.key, ph_identity_key(states, ph_bytes_str(name), &op->arena));
+    return at_us > 0 && name != NULL &&
+           ph_name_held_since_us(plan->op->admin->accounts, ph_bytes_str(name)) > at_us &&
+           ph_provision_has_user(plan, name);
 }
 
 /* Returns why a grant that was removed at WITHDRAWN_US must not return, or NULL. */
@@ -178,9 +172,8 @@ static void warn_of_next_holder(struct ph_provision_plan *plan, const struct ph_
                                 const char *name)
 {
     struct ph_operation *op = plan->op;
-    struct ph_former_holders former;
-    ph_identity_former(ph_accounts_states(op->admin->accounts), ph_bytes_str(name), &op->arena, &former);
-    if (former.count > 0 && ph_provision_has_user(plan, name)) {
+    if (ph_name_held_since_us(op->admin->accounts, ph_bytes_str(name)) > 0 &&
+        ph_provision_has_user(plan, name)) {
         ph_provision_warn(plan, grant->node,
                           "%s applies to the present %s, but another account had that address before",
                           grant->what, name);

@@ -110,8 +110,9 @@ static int read_quota(struct ph_operation *op, enum ph_quota_scope scope, const 
                       const struct ph_provision_setting *setting, const char **out_text)
 {
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
-    const char *user = scope == PH_QUOTA_DOMAIN ? ph_arena_printf(&op->arena, "@%s", name) : name;
-    const int result = ph_store_quota_limits_get(op->admin->db, ph_bytes_str(user), limits, op->err);
+    const struct ph_id user = scope == PH_QUOTA_USER ? ph_provision_id(op, name) : PH_NO_ID;
+    const struct ph_bytes domain = ph_bytes_str(scope == PH_QUOTA_DOMAIN ? name : "");
+    const int result = ph_store_quota_limits_get(op->admin->db, user, domain, limits, op->err);
     if (limits[scope].is_set[quota_type(setting)]) {
         *out_text = amount_text(op, setting, limits[scope].max[quota_type(setting)]);
     }
@@ -122,7 +123,7 @@ static int read_quota(struct ph_operation *op, enum ph_quota_scope scope, const 
 static int read_record(struct ph_operation *op, const char *user, const struct ph_provision_setting *setting,
                        const char **out_text)
 {
-    const struct ph_account_job job = ph_op_account_job(op, ph_bytes_str(user));
+    const struct ph_account_job job = ph_op_account_job(op, ph_provision_id(op, user));
     json_auto_t *shown = NULL;
     const int result = ph_account_show_kind(&job, setting->source, &shown);
     const char *last = strrchr(setting->key, '_');
@@ -182,7 +183,7 @@ int ph_provision_setting_author(struct ph_operation *op, const char *user,
                                 const struct ph_provision_setting *setting, const char *text,
                                 enum ph_rule_author *out_author)
 {
-    const struct ph_account_job job = ph_op_account_job(op, ph_bytes_str(user));
+    const struct ph_account_job job = ph_op_account_job(op, ph_provision_id(op, user));
     const struct ph_record_kind *kind =
         ph_record_kind(setting->source < 0 ? PH_RECORD_QUOTA : setting->source);
     if (!kind->has_author) {

@@ -39,10 +39,15 @@ const char *ph_provision_domain_of(const char *name)
     return at == NULL ? name : at + 1;
 }
 
+struct ph_id ph_provision_id(struct ph_operation *op, const char *name)
+{
+    return ph_user_id(op->admin->accounts, ph_bytes_str(name));
+}
+
 bool ph_provision_has_state(struct ph_operation *op, enum ph_account_state state, const char *name)
 {
-    return ph_account_state_get(ph_accounts_states(op->admin->accounts), state, ph_bytes_str(name), NULL,
-                                NULL);
+    return ph_account_state_get(ph_accounts_states(op->admin->accounts), state,
+                                ph_provision_id(op, name).text, NULL, NULL);
 }
 
 bool ph_provision_is_in_directory(const struct ph_user_row *row)
@@ -64,18 +69,20 @@ int ph_provision_read_domains(struct ph_operation *op, json_t *out_set)
 }
 
 struct user_listing {
+    struct ph_accounts *accounts;
     const json_t *domains;
     json_t *users;
 };
 
-static int add_user(struct ph_bytes user, void *ctx)
+static int add_user(struct ph_id user, void *ctx)
 {
     const struct user_listing *listing = ctx;
+    const struct ph_bytes address = ph_user_name(listing->accounts, user);
     struct ph_bytes local;
     struct ph_bytes domain;
-    return ph_address_split(user, &local, &domain) &&
+    return ph_address_split(address, &local, &domain) &&
                    json_object_getn(listing->domains, (const char *)domain.ptr, domain.len) != NULL
-               ? add_name(user, listing->users)
+               ? add_name(address, listing->users)
                : PH_OK;
 }
 
@@ -84,7 +91,7 @@ int ph_provision_read_users(struct ph_operation *op, json_t *domains, json_t *ou
 {
     const char *only = json_object_size(domains) == 1 ? json_object_iter_key(json_object_iter(domains)) : "";
     return ph_user_list(op->admin->accounts, ph_bytes_str(only), add_user,
-                        &(struct user_listing){domains, out_set}, op->err);
+                        &(struct user_listing){op->admin->accounts, domains, out_set}, op->err);
 }
 
 int ph_provision_read_grantees(struct ph_operation *op, const char *user, json_t *out_set)
@@ -96,7 +103,7 @@ int ph_provision_read_grantees(struct ph_operation *op, const char *user, json_t
     if (!ph_provision_has_state(op, PH_ACCOUNT_SHARED, user)) {
         return PH_OK;
     }
-    const int result = ph_acl_get(op->admin->mailboxes, &access, ph_bytes_str(user), PH_BYTES("INBOX"),
+    const int result = ph_acl_get(op->admin->mailboxes, &access, ph_provision_id(op, user), PH_BYTES("INBOX"),
                                   &op->arena, &entries, &count, op->err);
     for (size_t i = 1; result == PH_OK && i < count; i++) { /* the first is the owner */
         struct ph_bytes name = entries[i].identifier;
@@ -183,7 +190,8 @@ struct ph_provision_rules ph_provision_read_rules(struct ph_operation *op, const
         out->author = rule->author;
         const bool is_domain_setting = type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key);
         out->is_removed = is_removed;
-        rules.count += (is_removed && type->kind != PH_RULE_POSTER) || is_domain_setting ? 0 : 1;
+        const bool is_poster = type->kind == PH_RULE_POSTER && !ph_rule_has_ended(&job, rule);
+        rules.count += (is_removed && !is_poster) || is_domain_setting ? 0 : 1;
     }
     qsort(rules.items, rules.count, sizeof *rules.items, compare_rules);
     return rules;

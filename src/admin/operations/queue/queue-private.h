@@ -11,7 +11,7 @@ enum { PH_OP_QUEUE_PAGE = 500 }; /* messages read from the queue at a time */
 
 /* A message matches if it meets every condition that is not empty. */
 struct ph_op_queue_filter {
-    struct ph_bytes user;
+    struct ph_bytes user;         /* as it was named */
     struct ph_op_subject subject; /* the account that USER means */
     struct ph_bytes sender;       /* "<>" for the null sender */
     struct ph_bytes recipient;    /* a pending recipient */
@@ -36,8 +36,8 @@ const char *ph_op_queue_refusal(struct ph_operation *op, const struct ph_op_queu
 /* Returns "held", "scheduled", "deferred" or "new". */
 const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t now_us);
 
-/* Holds the mail of the canonical USER that is in STATE, or all of it for "". A dry run only counts it. */
-int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const char *state, bool is_dry_run,
+/* Holds the mail of USER that is in STATE, or all of it for "". A dry run only counts it. */
+int ph_op_queue_hold_user(struct ph_operation *op, struct ph_id user, const char *state, bool is_dry_run,
                           uint64_t *out_count) PH_MUST_USE;
 
 /* Delivers the quarantined message ID, and deletes it from the queue. PH_ECONFLICT: no recipient accepts it. */

@@ -14,13 +14,13 @@
 enum { INCOMING_IDS_MAX = 10 };
 
 struct chosen {
-    const char *user; /* of a JMAP submission; NULL for other mail */
+    bool is_submission; /* by JMAP */
     struct ph_uuid submission;
     bool is_undelivered; /* a quarantined message or a journal copy that is released by delivering it */
     const char **only;   /* the recipients to delete, if others stay */
     unsigned only_count;
     /* For the history. */
-    struct ph_bytes account;
+    struct ph_id account;
     struct ph_bytes sender;
     const char *trace;
 };
@@ -94,8 +94,9 @@ static bool has_effect(const struct run *run, const struct ph_queue_message *mes
 static bool is_incoming(const struct run *run, const struct ph_queue_message *message, const char *id)
 {
     const char *owner = ph_queue_owner(message);
-    if (strcmp(owner, message->user) != 0) {
-        return ph_op_subject_had(&run->filter.subject, ph_bytes_str(owner), message->queued_us, false);
+    if (!ph_id_eq(ph_queue_owner_id(message), ph_queue_user_id(message))) {
+        return ph_op_subject_had(&run->filter.subject, ph_bytes_str(owner), message->origin.owner_id,
+                                 message->queued_us);
     }
     return message->origin.entry != PH_ENTRY_VACATION && message->origin.entry != PH_ENTRY_NOTIFY &&
            !ph_address_eq(ph_bytes_str(message->sender), ph_bytes_str(owner)) &&
@@ -170,21 +171,20 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
         run->left_in_quarantine++;
     } else if (has_effect(run, message)) {
         struct chosen *chosen = &run->chosen[run->count];
-        struct ph_bytes user = {0};
-        const bool has_user = ph_queued_user(run->op->admin->accounts, message, &run->arena, &user);
+        struct ph_id user = {0};
+        const bool has_user = ph_queued_user(run->op->admin->accounts, message, &user);
         *chosen =
             (struct chosen){.is_undelivered = run->action == PH_QUEUE_RELEASE &&
                                               (ends_quarantine || message->hold == PH_HOLD_JOURNAL) &&
                                               (message->marks & PH_QUEUE_UNEXPANDED) != 0 &&
                                               !ph_deliveries_can_send(run->op->admin->deliveries),
-                            .account = ph_arena_bytes(&run->arena, has_user ? user : PH_BYTES("")),
+                            .account = has_user ? ph_id_copy(&run->arena, user) : PH_NO_ID,
                             .sender = ph_arena_bytes(&run->arena, ph_bytes_str(message->sender)),
                             .trace = message->origin.trace[0] == '\0'
                                          ? NULL
                                          : ph_arena_strdup(&run->arena, ph_bytes_str(message->origin.trace))};
-        if (run->action == PH_QUEUE_DELETE && has_user && ph_submission_of(message, &chosen->submission)) {
-            chosen->user = ph_arena_strdup(&run->arena, user);
-        }
+        chosen->is_submission =
+            run->action == PH_QUEUE_DELETE && has_user && ph_submission_of(message, &chosen->submission);
         choose_recipients(run, message, chosen);
         run->ids[run->count++] = message->id;
     } else if (run->has_ids && run->action == PH_QUEUE_RETRY) {
@@ -246,10 +246,10 @@ static int take_result(struct run *run, size_t at, const struct ph_error *failur
     if (result == PH_OK) {
         run->changed++;
         add_to_history(run, at);
-        return chosen->user == NULL
+        return !chosen->is_submission
                    ? PH_OK
-                   : ph_submission_track_deletion(&store, ph_bytes_str(chosen->user), &chosen->submission,
-                                                  chosen->only, chosen->only_count, run->op->err);
+                   : ph_submission_track_deletion(&store, chosen->account, &chosen->submission, chosen->only,
+                                                  chosen->only_count, run->op->err);
     }
     if (result == PH_EBUSY) {
         refuse(run, &run->ids[at], result, "the message is being sent right now; try again");
@@ -398,7 +398,7 @@ static int act(struct ph_operation *op, enum ph_queue_action action)
 }
 
 /* A message that is being handed over right now can no longer be held. */
-int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const char *state, bool is_dry_run,
+int ph_op_queue_hold_user(struct ph_operation *op, struct ph_id user, const char *state, bool is_dry_run,
                           uint64_t *out_count)
 {
     struct run *run = ph_arena_zalloc(&op->arena, sizeof *run);
@@ -406,8 +406,14 @@ int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const c
     run->action = PH_QUEUE_HOLD_ACCOUNT;
     run->is_dry_run = is_dry_run;
     run->incoming_ids = "";
-    run->filter = (struct ph_op_queue_filter){.user = user,
-                                              .subject = ph_op_subject_of(op->admin, user, &op->arena),
+    const struct ph_bytes address = ph_op_address(op, user);
+    const struct ph_address_row row = ph_address_row(ph_accounts_states(op->admin->accounts), address);
+    const bool is_reused = ph_id_eq(row.previous, user) && ph_id_eq(row.id, user); /* as in ph_id_survives */
+    run->filter = (struct ph_op_queue_filter){.user = address,
+                                              .subject = {.name = address,
+                                                          .id = ph_id_uuid(user),
+                                                          .user = user,
+                                                          .since_us = is_reused ? row.since_us : 0},
                                               .state = ph_bytes_str(state),
                                               .now_us = ph_real_us(op->admin->clock)};
     ph_arena_init(&run->arena, 0);
@@ -415,7 +421,7 @@ int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const c
     ph_arena_fini(&run->arena);
     *out_count = run->changed;
     if (run->incoming > 0) {
-        const char *name = ph_arena_strdup(&op->arena, user);
+        const char *name = ph_arena_strdup(&op->arena, address);
         ph_op_warn(
             op,
             ph_arena_printf(

@@ -89,11 +89,7 @@ const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_q
         return NULL;
     }
     if (ph_queue_account(message)[0] != '\0') {
-        PH_LOCAL_ARENA(arena);
-        struct ph_bytes user = {0};
-        (void)ph_queued_owner(op->admin->accounts, message, &arena, &user);
-        refusal = ph_admin_mail_refusal(op->admin, grant, user);
-        return refusal;
+        return ph_admin_mail_refusal(op->admin, grant, ph_op_address(op, ph_queue_account_id(message)));
     }
     if (ph_op_queue_is_of_own_domain(grant, op->admin->accounts, message)) {
         refusal = ph_admin_mail_refusal(op->admin, grant, ph_bytes_str(ph_queue_owner(message)));
@@ -110,8 +106,7 @@ static bool is_suspended_by_site(struct ph_operation *op, const struct ph_queue_
 {
     PH_LOCAL_ARENA(arena);
     struct ph_account_job job = {.admin = op->admin, .arena = &arena};
-    return ph_queued_owner(op->admin->accounts, message, &arena, &job.user) &&
-           ph_account_is_suspended_by_site(&job);
+    return ph_queued_owner(op->admin->accounts, message, &job.user) && ph_account_is_suspended_by_site(&job);
 }
 
 /* A customer may overrule the end of a right to send only as their own addresses. */
@@ -178,12 +173,12 @@ static bool has_moved_to_domain(const struct ph_op_queue_filter *filter,
     const struct ph_bytes owner = ph_bytes_str(ph_queue_owner(message));
     PH_LOCAL_ARENA(arena);
     struct ph_bytes domain = PH_BYTES("");
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     if (ph_bytes_starts(owner, PH_BYTES("@"))) {
         domain = ph_domain_follow(ph_accounts_states(filter->accounts), ph_domain_of(owner),
                                   message->queued_us, &arena);
-    } else if (ph_queued_owner(filter->accounts, message, &arena, &user)) {
-        domain = ph_domain_of(user);
+    } else if (ph_queued_owner(filter->accounts, message, &user)) {
+        domain = ph_domain_of(ph_user_name(filter->accounts, user));
     }
     return domain.len > 0 && ph_bytes_ieq(domain, ph_bytes_from(filter->user, 1));
 }
@@ -195,9 +190,10 @@ static bool is_of_user(const struct ph_op_queue_filter *filter, const struct ph_
     if (filter->user.len == 0 || filter->user.ptr[0] == '@') {
         return meets(filter->user, strchrnul(owner, '@')) || has_moved_to_domain(filter, message);
     }
-    return ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->queued_us, false) ||
-           (owner != message->user &&
-            ph_op_subject_had(&filter->subject, ph_bytes_str(owner), message->queued_us, false));
+    return ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->user_id,
+                             message->queued_us) ||
+           (owner != message->user && ph_op_subject_had(&filter->subject, ph_bytes_str(owner),
+                                                        message->origin.owner_id, message->queued_us));
 }
 
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)

@@ -51,8 +51,8 @@ static void describe_hold(struct ph_accounts *accounts, const struct ph_queue_me
     };
     const char *hold = holds[message->hold][0];
     const char *reason = holds[message->hold][1];
-    struct ph_bytes user;
-    const bool exists = ph_queued_owner(accounts, message, arena, &user);
+    struct ph_id user;
+    const bool exists = ph_queued_owner(accounts, message, &user);
     const bool has_text = message->hold != PH_HOLD_NONE && message->hold != PH_HOLD_ACCOUNT &&
                           message->hold != PH_HOLD_RECOVERY;
     if (!has_text && (!exists || ph_user_is_blocked(accounts, user))) {
@@ -78,8 +78,8 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
     struct ph_accounts *accounts = filter->accounts;
     const uint64_t now_us = filter->now_us;
     PH_LOCAL_ARENA(arena);
-    struct ph_bytes user;
-    const bool exists = ph_queued_user(accounts, message, &arena, &user);
+    struct ph_id user;
+    const bool exists = ph_queued_user(accounts, message, &user);
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&message->id, id);
     json_t *recipients = json_array();
@@ -95,12 +95,15 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
                              date_or_null(message->queued_us), "next_attempt",
                              date_or_null(message->is_held ? 0 : next_us), "attempts",
                              (json_int_t)message->attempts, "sender", text_of(message->sender), "user",
-                             ph_op_string(user), "server", text_of(owner), "recipients", recipients);
+                             exists ? ph_op_string(ph_user_name(accounts, user)) : text_of(message->user),
+                             "server", text_of(owner), "recipients", recipients);
     if (!exists) {
         json_object_set_new(item, "user_removed", json_true());
     }
-    (void)ph_queued_owner(accounts, message, &arena, &user);
-    json_object_set_new(item, "owner", user.len > 0 ? ph_op_string(user) : text_of(ph_queue_owner(message)));
+    const bool has_owner = ph_queued_owner(accounts, message, &user) && ph_id_is_set(user);
+    json_object_set_new(item, "owner",
+                        has_owner ? ph_op_string(ph_user_name(accounts, user))
+                                  : text_of(ph_queue_owner(message)));
     if (message->is_held) {
         describe_hold(accounts, message, item, &arena);
     }

@@ -6,11 +6,14 @@
 
 #include <stdlib.h>
 
+#include "account/ids.h"
 #include "admin/operations/run.h"
 #include "admin/operations/scheduler/tasks.h"
 #include "admin/tasks/task_item.h"
 #include "admin/tasks/task_share.h"
 #include "auth/credential/tokens.h"
+#include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -21,6 +24,7 @@ struct ph_task_run {
     char *operation;
     char actor[sizeof "task:" + PH_UUID_TEXT_LEN];
     json_t *arguments;
+    uint64_t submitted_us;
     struct ph_thread thread;
     pthread_mutex_t lock; /* for all below */
     bool is_unwanted;
@@ -157,15 +161,26 @@ static void thread_main(void *arg)
     const struct ph_grant grant = {PH_TOKEN_ALL, ph_bytes_str(domains == NULL ? "" : domains)};
     json_t *arguments = json_copy(run->arguments);
     json_object_del(arguments, PH_TASK_DOMAINS);
+    json_object_del(arguments, PH_TASK_ACCOUNT);
+    struct ph_admin *admin = run->options.admin;
+    PH_LOCAL_ARENA(arena);
+    const struct ph_request_account account = {
+        ph_admin_resolve(admin, run->operation, arguments, &arena).address,
+        ph_id_stored(ph_json_bytes(run->arguments, PH_TASK_ACCOUNT))};
     const struct ph_admin_request request = {.operation = run->operation,
                                              .arguments = arguments,
                                              .by = &by,
                                              .actor = run->actor,
-                                             .grant = domains == NULL ? NULL : &grant};
+                                             .grant = domains == NULL ? NULL : &grant,
+                                             .account = account};
     const struct ph_admin_sink sink = {run, take_item, take_octets, take_progress};
     struct ph_error err = {0};
     json_t *answer = NULL;
-    int result = ph_admin_run(run->options.admin, &request, &sink, &answer, &err);
+    const bool is_removed = ph_id_is_set(account.id) && !ph_id_survives(ph_accounts_states(admin->accounts),
+                                                                        account.id, run->submitted_us);
+    int result = is_removed ? ph_fail(&err, PH_ENOTFOUND, "%.160s was removed after the task was submitted",
+                                      ph_arena_strdup(&arena, account.address))
+                            : ph_admin_run(admin, &request, &sink, &answer, &err);
     json_decref(arguments);
     pthread_mutex_lock(&run->lock);
     run->result = result;
@@ -214,6 +229,7 @@ int ph_task_run_start(const struct ph_task_run_options *options, struct ph_task_
     snprintf(run->operation, row->operation.len + 1, "%.*s", (int)row->operation.len,
              (const char *)row->operation.ptr);
     run->arguments = json_loadb((const char *)row->arguments.ptr, row->arguments.len, 0, NULL);
+    run->submitted_us = ph_uuid_unix_us(&row->id);
     run->findings = json_array();
     run->began_us = ph_mono_us(options->admin->clock);
     if (row->started_ms != 0) {

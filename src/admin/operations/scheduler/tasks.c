@@ -8,6 +8,8 @@
 #include "admin/operations/scheduler/tasks-private.h"
 #include "admin/tasks/recurring.h"
 #include "admin/tasks/task_share.h"
+#include "base/json.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "base/problems.h"
 #include "db/trusted_date.h"
@@ -165,6 +167,18 @@ static int make_room(struct ph_tasks *tasks, const struct ph_task_row *added, st
     return result;
 }
 
+/* A task can run after its account was renamed, or after the address has changed hands. */
+static char *stored_arguments(const struct ph_admin *admin, const char *operation, const json_t *arguments)
+{
+    PH_LOCAL_ARENA(arena);
+    const struct ph_id account = ph_admin_resolve(admin, operation, arguments, &arena).id;
+    json_auto_t *stored = json_deep_copy(arguments);
+    if (ph_id_is_set(account)) {
+        json_object_set_new(stored, PH_TASK_ACCOUNT, ph_json_string(account.text));
+    }
+    return json_dumps(stored, JSON_COMPACT);
+}
+
 int ph_tasks_submit(struct ph_tasks *tasks, const char *operation, const json_t *arguments,
                     struct ph_uuid *out_id, struct ph_error *err)
 {
@@ -172,7 +186,7 @@ int ph_tasks_submit(struct ph_tasks *tasks, const char *operation, const json_t 
     if (result != PH_OK) {
         return result;
     }
-    char *text = json_dumps(arguments, JSON_COMPACT);
+    char *text = stored_arguments(tasks->options.admin, operation, arguments);
     if (text == NULL) {
         return ph_fail(err, PH_EINVALID, "expected an object of arguments");
     }

@@ -55,6 +55,12 @@ static uint64_t time_of(const json_t *record)
     return ph_uuid_parse(bytes_of(json_object_get(record, "id")), &id) == PH_OK ? ph_uuid_unix_us(&id) : 0;
 }
 
+static bool covers_user(const struct ph_operation *op, const json_t *record, struct ph_bytes name)
+{
+    return ph_grant_covers_user_at(op->request->grant, op->admin->accounts, name, ph_audit_id(record, name),
+                                   time_of(record));
+}
+
 /* A caller with limited domains sees what was done to a name of those domains, and who opened the mail of one of their users. */
 static bool is_visible(const struct ph_operation *op, const json_t *record)
 {
@@ -70,44 +76,45 @@ static bool is_visible(const struct ph_operation *op, const json_t *record)
     const uint64_t at_us = time_of(record);
     const bool opens_mail =
         gives_access(record) || ph_bytes_eq(bytes_of(json_object_get(record, "type")), PH_BYTES("read"));
-    bool is_own = opens_mail && ph_bytes_find(target, '@') < target.len &&
-                  ph_grant_covers_user_at(grant, accounts, target, at_us);
+    bool is_own = opens_mail && ph_bytes_find(target, '@') < target.len && covers_user(op, record, target);
     const char *key = NULL;
     json_t *value = NULL;
     json_object_foreach(json_object_get(record, "arguments"), key, value)
     {
         is_own = is_own ||
                  (declaration != NULL && ph_op_has_trait(declaration, key, PH_OP_NAME) &&
-                  (strcmp(key, "user") == 0 ? ph_grant_covers_user_at(grant, accounts, bytes_of(value), at_us)
+                  (strcmp(key, "user") == 0 ? covers_user(op, record, bytes_of(value))
                                             : ph_grant_covers_at(grant, accounts, bytes_of(value), at_us)));
     }
     for (size_t i = 0; !is_own && i < json_array_size(users); i++) {
-        is_own = ph_grant_covers_user_at(grant, accounts, bytes_of(json_array_get(users, i)), at_us);
+        is_own = covers_user(op, record, bytes_of(json_array_get(users, i)));
     }
     return is_own;
 }
 
+static bool means(const json_t *record, const json_t *name, const struct ph_op_subject *subject)
+{
+    return json_is_string(name) &&
+           ph_op_subject_had(subject, bytes_of(name), ph_audit_id(record, bytes_of(name)), time_of(record));
+}
+
 static bool is_about(const json_t *record, const struct ph_op_subject *subject)
 {
-    const bool is_addition =
-        ph_bytes_eq(bytes_of(json_object_get(record, "operation")), PH_BYTES("user add")) ||
-        ph_bytes_eq(bytes_of(json_object_get(record, "operation")), PH_BYTES("import user"));
-    const uint64_t at_us = time_of(record);
     const char *name;
     json_t *value;
     json_object_foreach(json_object_get(record, "arguments"), name, value)
     {
-        if (json_is_string(value) && ph_op_subject_had(subject, bytes_of(value), at_us, is_addition)) {
+        if (means(record, value, subject)) {
             return true;
         }
     }
     const json_t *users = json_object_get(record, "users");
     for (size_t i = 0; i < json_array_size(users); i++) {
-        if (ph_op_subject_had(subject, bytes_of(json_array_get(users, i)), at_us, false)) {
+        if (means(record, json_array_get(users, i), subject)) {
             return true;
         }
     }
-    return ph_op_subject_had(subject, bytes_of(json_object_get(record, "target")), at_us, is_addition) ||
+    return means(record, json_object_get(record, "target"), subject) ||
            is_wider_journal(record, subject->name);
 }
 
@@ -150,6 +157,7 @@ static int take_record(struct ph_bytes text, void *ctx)
         json_decref(record);
         return PH_OK;
     }
+    ph_audit_hide_ids(record);
     const int result = ph_op_item(query->op, record);
     return result == PH_OK && --query->left == 0 ? 1 : result;
 }

@@ -30,7 +30,8 @@ static void add_administrator(uint64_t id, const char *name, void *ctx)
 }
 
 /* SUPPORT has the administrator of each support session, by the bytes of its id. */
-static json_t *item_of(const struct ph_connection *connection, const json_t *support, uint64_t now_s)
+static json_t *item_of(const struct ph_connection *connection, struct ph_bytes user, const json_t *support,
+                       uint64_t now_s)
 {
     char address[PH_ADDRESS_TEXT_MAX];
     char since[32];
@@ -38,13 +39,13 @@ static json_t *item_of(const struct ph_connection *connection, const json_t *sup
     struct tm parts;
     ph_address_format(&connection->peer, address);
     strftime(since, sizeof since, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&began, &parts));
-    return json_pack(
-        "{s:I, s:s, s:s, s:o, s:b, s:s, s:o, s:o, s:o, s:O*}", "id", (json_int_t)connection->id, "protocol",
-        connection->protocol, "address", address, "user", ph_op_string(ph_bytes_str(connection->user)), "tls",
-        (int)connection->has_tls, "since", since, "idle_seconds",
-        number_or_null(connection->idle_ms < 0 ? -1 : connection->idle_ms / 1000), "bytes_in",
-        number_or_null(connection->octets_in), "bytes_out", number_or_null(connection->octets_out), "support",
-        json_object_getn(support, (const char *)&connection->id, sizeof connection->id));
+    return json_pack("{s:I, s:s, s:s, s:o, s:b, s:s, s:o, s:o, s:o, s:O*}", "id", (json_int_t)connection->id,
+                     "protocol", connection->protocol, "address", address, "user", ph_op_string(user), "tls",
+                     (int)connection->has_tls, "since", since, "idle_seconds",
+                     number_or_null(connection->idle_ms < 0 ? -1 : connection->idle_ms / 1000), "bytes_in",
+                     number_or_null(connection->octets_in), "bytes_out",
+                     number_or_null(connection->octets_out), "support",
+                     json_object_getn(support, (const char *)&connection->id, sizeof connection->id));
 }
 
 /* The canonical address, or "" where KEY is not given. Of a user that was removed there may still be sessions. */
@@ -78,9 +79,9 @@ int ph_op_connection_list(struct ph_operation *op)
         count = ph_pool_connections(op->admin->pool, before, page, PAGE);
         for (unsigned i = 0; result == PH_OK && i < count; i++) {
             before = page[i].id;
-            if ((user.len == 0 || ph_bytes_eq(user, ph_bytes_str(page[i].user))) &&
-                ph_op_covers(op->request, ph_bytes_str(page[i].user))) {
-                result = ph_op_item(op, item_of(&page[i], support, now_s));
+            const struct ph_bytes name = ph_op_address(op, ph_id_stored(ph_bytes_str(page[i].user_id)));
+            if ((user.len == 0 || ph_bytes_eq(user, name)) && ph_op_covers(op->request, name)) {
+                result = ph_op_item(op, item_of(&page[i], name, support, now_s));
             }
         }
     } while (result == PH_OK && count == PAGE);
@@ -95,21 +96,27 @@ static int close_one(struct ph_operation *op, const json_t *word, unsigned *clos
     struct ph_bytes user;
     uint64_t id = 0;
     if (ph_bytes_to_u64(text, &id) && id != 0) {
-        *closed += ph_pool_close_connections(op->admin->pool, id, NULL);
+        *closed += ph_pool_close_connections(op->admin->pool, id, PH_NO_ID);
         return PH_OK;
     }
     PH_TRY(find_user(op, text, &user));
     if (user.len == 0) {
         return PH_OK;
     }
-    const char *name = ph_arena_strdup(&op->arena, user);
-    unsigned count = ph_pool_close_connections(op->admin->pool, 0, name);
+    struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_address_row row = ph_address_row(ph_accounts_states(accounts), user);
+    unsigned count = ph_pool_close_connections(op->admin->pool, 0, row.id);
+    if (ph_id_is_set(row.previous) && !ph_user_is_current(accounts, row.previous)) {
+        count += ph_pool_close_connections(op->admin->pool, 0, row.previous);
+    }
     if (count == 0) {
-        user = ph_recipient_owner(op->admin->accounts, op->admin->subaddress_separator, user, &op->arena);
-        if (user.len > 0) {
-            count = ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
+        const struct ph_id owner =
+            ph_recipient_owner(accounts, op->admin->subaddress_separator, user, &op->arena);
+        if (ph_id_is_set(owner)) {
+            count = ph_pool_close_connections(op->admin->pool, 0, owner);
         } else {
-            ph_op_warn(op, ph_arena_printf(&op->arena, "found no user with the address %s", name));
+            ph_op_warn(op, ph_arena_printf(&op->arena, "found no user with the address %s",
+                                           ph_arena_strdup(&op->arena, user)));
         }
     }
     *closed += count;

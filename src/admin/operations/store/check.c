@@ -4,6 +4,7 @@
 #include "admin/operations/functions.h"
 #include "base/problems.h"
 #include "mailbox/fts/text_index.h"
+#include "mailbox/owner.h"
 #include "task/check/scrub.h"
 #include "task/denormalize.h"
 
@@ -35,10 +36,11 @@ static int found(const struct ph_check_finding *finding, void *ctx, struct ph_er
     checking->has_damaged_database |= finding->kind == PH_CHECK_DATABASE;
     checking->has_new_rows |= finding->is_repaired && (finding->kind == PH_CHECK_LISTING_MISSING ||
                                                        finding->kind == PH_CHECK_LISTING_DIFFERS);
+    const struct ph_bytes user = ph_owner_address(op->admin->mailboxes, finding->user);
     json_t *item =
         json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "kind", ph_check_kind_name(finding->kind),
-                  "state", finding->is_repaired ? "repaired" : "found", "user", text_or_empty(finding->user),
-                  "name", text_or_empty(finding->name), "mailbox", id_or_empty(finding->mailbox), "message",
+                  "state", finding->is_repaired ? "repaired" : "found", "user", text_or_empty(user), "name",
+                  text_or_empty(finding->name), "mailbox", id_or_empty(finding->mailbox), "message",
                   id_or_empty(finding->message), "content", id_or_empty(finding->content), "text",
                   text_or_empty(ph_bytes_str(finding->text)));
     if (finding->segment != 0) {
@@ -51,7 +53,7 @@ static int found(const struct ph_check_finding *finding, void *ctx, struct ph_er
     ph_log_begin(&line, op->admin->log, PH_LOG_WARNING, "check-found");
     ph_log_str(&line, "kind", ph_check_kind_name(finding->kind));
     ph_log_str(&line, "state", finding->is_repaired ? "repaired" : "found");
-    ph_log_bytes(&line, "user", finding->user);
+    ph_log_bytes(&line, "user", user);
     static const char *const ids[] = {"mailbox", "message", "content"};
     for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
         ph_log_str(&line, ids[i], json_string_value(json_object_get(item, ids[i])));

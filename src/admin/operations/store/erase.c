@@ -129,7 +129,7 @@ struct expiring {
     struct ph_uploads totals;
 };
 
-static int expire_uploads_of(struct ph_bytes user, void *ctx)
+static int expire_uploads_of(struct ph_id user, void *ctx)
 {
     struct expiring *expiring = ctx;
     struct ph_operation *op = expiring->erasure->op;
@@ -315,7 +315,7 @@ static int erase_all(struct ph_erasure *erasure)
     const struct ph_admin *admin = op->admin;
     const uint64_t started_ms = ph_real_us(admin->clock) / 1000;
     int result = ph_account_learn_changes(admin, op->err);
-    erasure->has_holds = ph_holds_of(admin->accounts, PH_BYTES(""), &op->arena) != NULL;
+    erasure->has_holds = ph_holds_of(admin->accounts, PH_NO_ID, &op->arena) != NULL;
     PH_TRY(result);
     PH_TRY(erase_directory(erasure, "lost", "mail that was saved after lost commits", true));
     PH_TRY(erase_directory(erasure, "unconfirmed", "mail that was being stored at a crash", false));

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports the mail from and for removed users that is still in the outbound queue or the quarantine. An erasure deletes none of it. */
 #include "account/address.h"
-#include "account/identity.h"
 #include "admin/operations/queue/queue-private.h"
 #include "admin/operations/store/erase.h"
 #include "base/local.h"
+#include "delivery/expand/holders.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/expand/recipient.h"
-#include "delivery/policy/policy.h"
 
 struct tally {
     const struct ph_admin *admin;
@@ -26,25 +25,27 @@ static void count(json_t *all, const char *key, struct ph_bytes name, const stru
         json_pack("{s:o, s:I, s:I}", "name", ph_op_string(name), "messages", messages, "held", held));
 }
 
-static bool was_removed(struct tally *tally, struct ph_bytes name, uint64_t at_us)
+static bool was_removed(struct tally *tally, const struct ph_queue_recipient *recipient, uint64_t queued_us)
 {
-    struct ph_account_states *states = ph_accounts_states(tally->admin->accounts);
-    const struct ph_holder holder = ph_identity_at(states, name, at_us, &tally->arena);
-    return !holder.is_vacant && ph_identity_was_removed(states, holder.key, &tally->arena);
+    struct ph_accounts *accounts = tally->admin->accounts;
+    struct ph_bytes address = ph_bytes_str(recipient->address);
+    const struct ph_holder_path path =
+        ph_holder_path(accounts, tally->admin->subaddress_separator, address, &tally->arena);
+    const struct ph_id holder =
+        ph_id_is_set(recipient->holder) ? recipient->holder : ph_holder_first(accounts, &path);
+    return path.count > 0 &&
+           (!ph_holder_follow(accounts, &path, holder, queued_us, &address) ||
+            (ph_address_canonical(address, &tally->arena, &address, NULL) == PH_OK &&
+             ph_recipient_is_missing(accounts, tally->admin->subaddress_separator, address)));
 }
 
 /* Quarantined and scheduled mail has its local recipients as they were named. An alias ends with its user. */
 static void count_recipients(struct tally *tally, const struct ph_queue_message *message)
 {
-    const char separator = tally->admin->subaddress_separator;
     for (unsigned i = 0; (message->marks & PH_QUEUE_UNEXPANDED) != 0 && i < message->recipient_count; i++) {
         const struct ph_queue_recipient *recipient = &message->recipients[i];
-        struct ph_bytes name;
         if (recipient->result.state == PH_QUEUE_PENDING &&
-            ph_address_canonical(ph_bytes_str(recipient->address), &tally->arena, &name, NULL) == PH_OK &&
-            (was_removed(tally, name, message->queued_us) ||
-             was_removed(tally, ph_policy_base_address(name, separator, &tally->arena), message->queued_us) ||
-             ph_recipient_is_missing(tally->admin->accounts, separator, name))) {
+            was_removed(tally, recipient, message->queued_us)) {
             count(tally->recipients, recipient->address, ph_bytes_str(recipient->address), message);
         }
     }
@@ -55,19 +56,18 @@ static int count_message(const struct ph_queue_message *message, const char *own
 {
     struct tally *tally = ctx;
     struct ph_accounts *accounts = tally->admin->accounts;
-    struct ph_bytes name;
+    struct ph_id user;
     (void)owner;
     (void)err;
     ph_arena_reset(&tally->arena);
     count_recipients(tally, message);
-    if (ph_queued_user(accounts, message, &tally->arena, &name)) {
+    if (ph_queued_user(accounts, message, &user)) {
         return PH_OK;
     }
     char id[PH_UUID_TEXT_LEN + 1];
-    const struct ph_uuid account = ph_identity_id(
-        ph_identity_at(ph_accounts_states(accounts), name, message->queued_us, &tally->arena).key);
+    const struct ph_uuid account = ph_id_uuid(user);
     ph_uuid_format(&account, id);
-    count(tally->users, id, name, message);
+    count(tally->users, id, ph_bytes_str(message->user), message);
     return PH_OK;
 }
 

@@ -41,19 +41,19 @@ static int want(const struct ph_mailbox *mailbox, void *ctx)
     return PH_OK;
 }
 
-/* USER empty: all of it. */
-static int begin(struct ph_operation *op, struct ph_bytes user)
+/* USER not set: all of it. */
+static int begin(struct ph_operation *op, struct ph_id user)
 {
     static const struct ph_access access = {.is_administrator = true};
-    return user.len == 0 ? ph_text_index_rebuild(op->admin->mailboxes, op->err)
-                         : ph_mailbox_list(op->admin->mailboxes, &access, user, want, op, op->err);
+    return !ph_id_is_set(user) ? ph_text_index_rebuild(op->admin->mailboxes, op->err)
+                               : ph_mailbox_list(op->admin->mailboxes, &access, user, want, op, op->err);
 }
 
 int ph_op_index_rebuild(struct ph_operation *op)
 {
     struct ph_text_index_stats stats;
     uint64_t most = 0; /* mailboxes that waited */
-    struct ph_bytes user = {0};
+    struct ph_id user = {0};
     int result = progress_of(op, &stats);
     if (result == PH_OK && !stats.is_on) {
         result = ph_fail(

@@ -43,7 +43,7 @@ static int tell(void *ctx, struct ph_error *err)
     return ph_op_went_on(r->op, &progress);
 }
 
-static int count_user(struct ph_bytes user, void *ctx)
+static int count_user(struct ph_id user, void *ctx)
 {
     (void)user;
     ((struct recomputing *)ctx)->users_all++;
@@ -51,7 +51,7 @@ static int count_user(struct ph_bytes user, void *ctx)
 }
 
 /* Corrects the counters in which Apache James keeps USER's usage, if the keyspace has them. */
-static int correct_james(struct ph_operation *op, struct ph_bytes user)
+static int correct_james(struct ph_operation *op, struct ph_id user)
 {
     struct ph_mailboxes *mailboxes = op->admin->mailboxes;
     struct ph_james_usage_drift drift;
@@ -62,7 +62,7 @@ static int correct_james(struct ph_operation *op, struct ph_bytes user)
     return result == PH_OK ? ph_james_usage_correct(mailboxes, user, &drift, op->err) : result;
 }
 
-static int read_user(struct ph_bytes user, void *ctx)
+static int read_user(struct ph_id user, void *ctx)
 {
     struct recomputing *r = ctx;
     struct ph_quota quota = {0};
@@ -80,7 +80,7 @@ static int read_user(struct ph_bytes user, void *ctx)
     if (quota.usage.messages > quota.max[PH_QUOTA_MESSAGES] ||
         quota.usage.octets > quota.max[PH_QUOTA_OCTETS]) {
         r->over++;
-        result = ph_op_item(r->op, ph_op_quota_item(user, &quota));
+        result = ph_op_item(r->op, ph_op_quota_item(ph_op_address(r->op, user), &quota));
     }
     /* An account costs a row, and one for each of its messages. */
     return result == PH_OK ? ph_long_walk_pace(&r->walk, 1 + quota.usage.messages, r->op->err) : result;
@@ -102,7 +102,7 @@ int ph_op_recompute_quotas(struct ph_operation *op)
     ph_long_walk_begin(&r.walk);
     if (result == PH_OK && whose.scope == PH_QUOTA_USER) {
         r.users_all = 1;
-        result = read_user(whose.name, &r);
+        result = read_user(whose.user, &r);
     } else if (result == PH_OK) {
         result = ph_user_list(accounts, whose.name, count_user, &r, op->err);
         result = result == PH_OK ? ph_user_list(accounts, whose.name, read_user, &r, op->err) : result;

@@ -11,6 +11,7 @@
 #include "base/problems.h"
 #include "db/trusted_date.h"
 #include "mailbox/counts/counts.h"
+#include "mailbox/owner.h"
 #include "task/long_walk.h"
 #include "task/repair/fix_pop3.h"
 #include "task/repair/orphans.h"
@@ -108,7 +109,7 @@ static json_t *record_finding(const struct job *job, const struct ph_repair_find
     add_text(item, &line, "kind", ph_bytes_str(kind->name));
     add_text(item, &line, "state", ph_bytes_str(finding->is_repaired ? "repaired" : "found"));
     if ((repair->members & PH_REPAIR_HAS_NAME) != 0) {
-        add_text(item, &line, "user", finding->user);
+        add_text(item, &line, "user", ph_owner_address(job->op->admin->mailboxes, finding->user));
         add_text(item, &line, "name", finding->name);
     }
     if ((repair->members & PH_REPAIR_HAS_MAILBOX) != 0) {
@@ -299,7 +300,7 @@ static int on_recount_progress(void *ctx, struct ph_error *err)
     return ph_op_went_on(job->op, &progress);
 }
 
-static int recount_user(struct ph_bytes user, void *ctx)
+static int recount_user(struct ph_id user, void *ctx)
 {
     struct recounting *recounting = ctx;
     struct ph_operation *op = recounting->job->op;

@@ -12,16 +12,16 @@
 /* ---- Records ---- */
 
 static const char *const owners[] = {
-    [PH_OWNER_SITE] = "site",       [PH_OWNER_NAME] = "name",         [PH_OWNER_KEY] = "account",
+    [PH_OWNER_SITE] = "site",       [PH_OWNER_NAME] = "name",         [PH_OWNER_ID] = "account",
     [PH_OWNER_SUBJECT] = "subject", [PH_OWNER_RULE_KEY] = "scope",    [PH_OWNER_VALUE] = "new name",
-    [PH_OWNER_INDEX] = "name",      [PH_OWNER_OTHER] = "other party",
+    [PH_OWNER_INDEX] = "account",   [PH_OWNER_OTHER] = "other party",
 };
 static const char *const copies[] = {
     [PH_COPY_NEVER] = "no",
     [PH_COPY_WITH_OWNER] = "with the owner",
     [PH_COPY_WITH_MEMBER] = "with the owner, or a user of its domain",
-    [PH_COPY_WITH_FORMER] = "with any account that had the name",
-    [PH_COPY_WITH_VALUE_DOMAIN] = "with the owner, or its last domain",
+    [PH_COPY_WITH_FORMER] = "with its domain, or with what has or last had the address",
+    [PH_COPY_WITH_VALUE_DOMAIN] = "with the owner, or a row that refers to it",
     [PH_COPY_ALWAYS] = "always",
 };
 static const char *const restores[] = {
@@ -47,7 +47,6 @@ static void print_lifecycle(const struct ph_account_member *member)
     /* A kind with a removal of its own does not follow its parent's. ph_account_remove removes the user's row itself. */
     const unsigned events = member->events | ((member->events & PH_ACCOUNT_REMOVE) == 0 ? inherited : 0) |
                             (kind->id == PH_RECORD_USER ? PH_ACCOUNT_REMOVE : 0);
-    const bool is_renamed = ((events | inherited) & (PH_ACCOUNT_RENAME_FIRST | PH_ACCOUNT_RENAME_LAST)) != 0;
     const char *separator = "";
     for (size_t i = 0; i < sizeof removals / sizeof removals[0]; i++) {
         if ((events & removals[i].events) != 0) {
@@ -55,17 +54,12 @@ static void print_lifecycle(const struct ph_account_member *member)
             separator = ", ";
         }
     }
-    if (kind->ends_with_name) {
-        printf("%srename", separator);
-    }
-    const bool follows = is_renamed || kind->is_rule || kind->owner == PH_OWNER_KEY;
-    printf(" | %s | %s | %s |\n", follows && !kind->ends_with_name ? "yes" : "no", copies[kind->copy],
-           restores[member->restore]);
+    printf(" | %s | %s |\n", copies[kind->copy], restores[member->restore]);
 }
 
 void ph_docs_lifecycle(void)
 {
-    puts("| kind | removed by | follows a rename | in a partial backup | restored |\n|---|---|---|---|---|");
+    puts("| kind | removed by | in a partial backup | restored |\n|---|---|---|---|");
     for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count;
          kind++) {
         struct ph_account_member member;

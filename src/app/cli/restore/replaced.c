@@ -421,7 +421,7 @@ static int change(struct ending *e)
     }
     ph_channel_enter(store);
     for (size_t i = 0; result == PH_OK && i < e->sources.count; i++) {
-        result = ph_person_skip_keys(ph_channel_admin(store), admin_of(e, i), e->err);
+        result = ph_person_skip_ids(ph_channel_admin(store), admin_of(e, i), e->err);
         result = result == PH_ECORRUPT ? PH_OK : result; /* no account is recovered from those pages */
     }
     if (result == PH_OK) {

@@ -98,8 +98,8 @@ static int stop_at_first(const struct ph_mailbox_row *row, void *ctx)
     return 1;
 }
 
-/* A user from LDAP can have mailboxes without a row. */
-static bool has_user(struct census *c, struct ph_bytes user)
+/* A user from LDAP can have mailboxes without a row. James's names are ids. */
+static bool has_user(struct census *c, struct ph_id user)
 {
     int result = ph_store_user_check(c->target.db, user, c->err);
     if (result == PH_ENOTFOUND) {
@@ -116,7 +116,7 @@ static bool take_script(json_t *row, void *ctx)
     struct census *c = ctx;
     const char *user = ph_json_text_or_empty(row, "user_name");
     const char *name = ph_json_text_or_empty(row, "script_name");
-    const struct ph_access access = {.user = ph_bytes_str(user), .is_administrator = true};
+    const struct ph_access access = {.user = ph_id_stored(ph_bytes_str(user)), .is_administrator = true};
     struct ph_bytes content;
     ph_arena_reset(&c->arena);
     if (json_is_null(json_object_get(row, "script_content"))) {
@@ -139,7 +139,7 @@ static bool take_vacation(json_t *row, void *ctx)
 {
     struct census *c = ctx;
     if (json_is_true(json_object_get(row, "is_enabled")) &&
-        !has_user(c, ph_bytes_str(ph_json_text_or_empty(row, "account_id")))) {
+        !has_user(c, ph_id_stored(ph_bytes_str(ph_json_text_or_empty(row, "account_id"))))) {
         c->ownerless++;
     }
     return c->result == PH_OK;
@@ -318,7 +318,7 @@ static int compare_mailbox(struct census *c, const char *id, json_int_t wanted)
     PH_TRY(ph_store_message_view(c->target.db, &row.id, 0, count_listed, &listed, c->err));
     c->messages.source += wanted;
     c->messages.target += listed < wanted ? listed : wanted;
-    const char *user = ph_arena_strdup(&c->arena, row.user);
+    const char *user = ph_arena_strdup(&c->arena, row.user.text); /* James's name */
     const char *what =
         ph_arena_printf(&c->arena, "the mailbox %s of %s", ph_arena_strdup(&c->arena, row.name), user);
     check_domain(c, user); /* a user from LDAP has no row */
