@@ -22,7 +22,7 @@ static int canonical(const struct ph_list_import *import, struct ph_bytes name, 
     return PH_OK;
 }
 
-/* Makes the source canonical and registers it, so that a target which a later line defines does not count as missing. */
+/* Makes the source canonical and refuses one that an earlier line has. */
 static void check_source(struct ph_list_import *import, struct ph_alias_entry *entry, struct ph_arena *arena)
 {
     struct ph_error err = {0};
@@ -104,47 +104,8 @@ static int read_host_names(struct ph_list_import *import, const ph_alias_entries
     return ph_channel_ask(import->channel, "domain list", json_object(), NULL, &sink, &answer, &import->err);
 }
 
-/* Returns the first few targets of each catch-all of the file, by "@domain". */
-static json_t *list_catch_alls(const struct ph_list_import *import, const ph_alias_entries *entries,
-                               const struct host_names *names, struct ph_arena *arena)
-{
-    enum { TARGETS_MAX = 10 };
-    json_t *catch_alls = json_object();
-    for (size_t i = 0; i < entries->count; i++) {
-        const struct ph_alias_entry *entry = &entries->items[i];
-        if (entry->target_count == 0 || !ph_bytes_starts(entry->source, PH_BYTES("@"))) {
-            continue;
-        }
-        json_t *targets = json_array();
-        for (size_t at = 0; at < entry->target_count && at < TARGETS_MAX; at++) {
-            struct ph_error invalid = {0};
-            struct ph_bytes target = without_host(entry->targets[at], names);
-            if (ph_bytes_eq(target, PH_BYTES(PH_MAPPING_DISCARD)) ||
-                canonical(import, target, arena, &target, &invalid) == PH_OK) {
-                json_array_append_new(targets, ph_list_import_string(target));
-            }
-        }
-        json_object_setn_new(catch_alls, (const char *)entry->source.ptr, entry->source.len, targets);
-    }
-    return catch_alls;
-}
-
-/* Returns those of CATCH_ALLS that are in the domain of one of TARGETS. */
-static json_t *select_catch_alls(const json_t *catch_alls, const json_t *targets)
-{
-    json_t *selected = json_object();
-    for (size_t i = 0; i < json_array_size(targets); i++) {
-        const char *domain = strrchr(json_string_value(json_array_get(targets, i)), '@');
-        json_t *found = domain == NULL ? NULL : json_object_get(catch_alls, domain);
-        if (found != NULL) {
-            json_object_set(selected, domain, found);
-        }
-    }
-    return selected;
-}
-
 static int take_entry(struct ph_list_import *import, const struct ph_alias_entry *entry,
-                      const struct host_names *names, const json_t *catch_alls)
+                      const struct host_names *names)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_list_line line = {.number = entry->line, .message = entry->error};
@@ -172,8 +133,8 @@ static int take_entry(struct ph_list_import *import, const struct ph_alias_entry
         line.message = entry->skipped;
     }
     if (json_array_size(targets) > 0) {
-        line.entry = json_pack("{s:o, s:O, s:o}", "address", ph_list_import_string(entry->source), "targets",
-                               targets, "catch_alls", select_catch_alls(catch_alls, targets));
+        line.entry =
+            json_pack("{s:o, s:O}", "address", ph_list_import_string(entry->source), "targets", targets);
     }
     return ph_list_import_line(import, &line);
 }
@@ -188,9 +149,9 @@ static int read_aliases(struct ph_list_import *import, struct ph_bytes text)
     for (size_t i = 0; i < entries.count; i++) {
         check_source(import, &entries.items[i], &arena);
     }
-    json_auto_t *catch_alls = list_catch_alls(import, &entries, &names, &arena);
+    import->is_ordered = true;
     for (size_t i = 0; result == PH_OK && i < entries.count; i++) {
-        result = take_entry(import, &entries.items[i], &names, catch_alls);
+        result = take_entry(import, &entries.items[i], &names);
     }
     return result;
 }

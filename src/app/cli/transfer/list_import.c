@@ -51,42 +51,38 @@ unsigned ph_list_import_first_line(struct ph_list_import *import, struct ph_byte
     return line;
 }
 
-static void add_message(json_t *report, const char *message, const char *more)
+static void add_message(json_t *report, const char *message)
 {
     const char *before = ph_json_text_or_empty(report, "message");
     if (message[0] != '\0') {
         json_object_set_new(report, "message",
-                            json_sprintf("%s%s%s%s", before, before[0] == '\0' ? "" : "; ", message, more));
+                            json_sprintf("%s%s%s", before, before[0] == '\0' ? "" : "; ", message));
     }
 }
 
-/* Merges the operation's item into the report of its line. */
+/* Merges the operation's item into the report of its line. The reports are in the order of their lines. */
 static int take_item(void *ctx, json_t *item, struct ph_error *err)
 {
     struct ph_list_import *import = ctx;
-    for (size_t i = 0; i < json_array_size(import->reports); i++) {
-        json_t *report = json_array_get(import->reports, i);
-        if (ph_json_number(report, "line") != ph_json_number(item, "line")) {
-            continue;
+    const json_int_t line = ph_json_number(item, "line");
+    size_t first = 0;
+    for (size_t end = json_array_size(import->reports); first < end;) {
+        const size_t middle = first + ((end - first) / 2);
+        if (ph_json_number(json_array_get(import->reports, middle), "line") < line) {
+            first = middle + 1;
+        } else {
+            end = middle;
         }
-        if (json_object_get(report, "outcome") == NULL) {
-            json_object_set(report, "outcome", json_object_get(item, "outcome"));
-        }
-        add_message(report, ph_json_text_or_empty(item, "message"), "");
-        const json_t *missing = json_object_get(item, "missing");
-        for (size_t at = 0;
-             at < json_array_size(missing) && strlen(ph_json_text_or_empty(report, "message")) < 2000; at++) {
-            const char *target = json_string_value(json_array_get(missing, at));
-            if (target != NULL && json_object_get(import->first_lines, target) == NULL) {
-                const char *warning =
-                    json_string_value(json_array_get(json_object_get(item, "warnings"), at));
-                add_message(report, warning != NULL ? warning : target,
-                            warning != NULL ? "" : " does not exist");
-            }
-        }
-        return PH_OK;
     }
-    return ph_fail(err, PH_EBUG, "the response names a line that was not sent");
+    json_t *report = json_array_get(import->reports, first);
+    if (report == NULL || ph_json_number(report, "line") != line) {
+        return ph_fail(err, PH_EBUG, "the response names a line that was not sent");
+    }
+    if (json_object_get(report, "outcome") == NULL) {
+        json_object_set(report, "outcome", json_object_get(item, "outcome"));
+    }
+    add_message(report, ph_json_text_or_empty(item, "message"));
+    return PH_OK;
 }
 
 static int no_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
@@ -170,9 +166,10 @@ int ph_list_import_line(struct ph_list_import *import, const struct ph_list_line
         import->batch_bytes += json_dumpb(line->entry, NULL, 0, JSON_COMPACT);
         json_array_append_new(import->batch, line->entry);
     }
-    return json_array_size(import->reports) < BATCH_LINES && import->batch_bytes < BATCH_BYTES
-               ? PH_OK
-               : flush(import);
+    const bool has_room = import->is_ordered ? import->batch_bytes < CONTENT_BYTES_MAX / 2
+                                             : json_array_size(import->reports) < BATCH_LINES &&
+                                                   import->batch_bytes < BATCH_BYTES;
+    return has_room ? PH_OK : flush(import);
 }
 
 int ph_list_import_read_file(const char *path, size_t max_bytes, struct ph_buf *out_text,

@@ -18,6 +18,7 @@ struct ph_list_import {
     json_t *first_lines; /* the line of each address in the file */
     json_t *batch;       /* entries to send */
     size_t batch_bytes;
+    bool is_ordered; /* the operation orders the entries of a batch, so a batch is as large as possible */
     json_t *reports; /* one for each line since the last batch */
     json_t *totals;
     json_t *problems; /* with --json: all reports that have a message */
