@@ -113,8 +113,7 @@ static enum ph_step finish_check(struct ph_conn *conn, struct ph_managesieve_ses
         return ph_managesieve_reply(conn, "OK", "The script is valid");
     }
     const struct ph_bytes references =
-        script == NULL ? PH_BYTES("")
-                       : ph_script_ids(check->deliveries, request.user, script, ph_conn_arena(conn));
+        script == NULL ? PH_BYTES("") : ph_script_ids(check->deliveries, script, ph_conn_arena(conn));
     const int result = ph_scripts_put(request.mailboxes, &request.access, request.user, check->name,
                                       check->source, references, NULL, &request.err);
     return finish_store(conn, &request, result, check->name, check->source.len);

@@ -18,11 +18,10 @@ void ph_expire_journals_fini(struct ph_expire_journals *journals)
     ph_arena_fini(&journals->arena);
 }
 
-static void add_user(struct ph_expire_journals *journals, struct ph_accounts *accounts, struct ph_id user,
-                     const struct ph_rule *setting)
+static void add_user(struct ph_expire_journals *journals, struct ph_id user, const struct ph_rule *setting)
 {
     ph_array_push(&journals->exemptions,
-                  ph_retention_journal_exemption(accounts, user, setting->author, &journals->arena));
+                  ph_retention_journal_exemption(user, setting->author, &journals->arena));
 }
 
 /* A user who is named counts even without new copies, as after `user leave`. */
@@ -35,13 +34,13 @@ static int add_journal(struct ph_expire_journals *journals, struct ph_accounts *
     if (address.len == 0 || ph_policy_is_weakest(setting)) {
         return PH_OK;
     }
-    add_user(journals, accounts, ph_reference_id(ph_term_id(setting->value).text, &journals->arena), setting);
+    add_user(journals, ph_reference_id(ph_term_id(setting->value).text, &journals->arena), setting);
     const int result = ph_recipient_expand(accounts, separator, address, &journals->arena, &targets, &cause);
     if (result != PH_OK && result != PH_ENOTFOUND && result != PH_EDENIED) {
         return ph_fail(err, PH_EUNAVAILABLE, "cannot find out who gets a journal: %.160s", cause.text);
     }
     for (unsigned i = 0; result == PH_OK && i < targets.count; i++) {
-        add_user(journals, accounts, targets.list[i].user, setting);
+        add_user(journals, targets.list[i].user, setting);
     }
     return PH_OK;
 }

@@ -79,10 +79,9 @@ static struct ph_id present_holder(const struct ph_script_binding *binding, stru
     return ph_holder_of(options->accounts, options->subaddress_separator, address, arena);
 }
 
-struct ph_bytes ph_script_ids(struct ph_deliveries *deliveries, struct ph_id user,
-                              const struct ph_sieve_script *script, struct ph_arena *arena)
+struct ph_bytes ph_script_ids(struct ph_deliveries *deliveries, const struct ph_sieve_script *script,
+                              struct ph_arena *arena)
 {
-    (void)user;
     const struct ph_deliveries_options *options = &deliveries->options;
     const struct ph_script_binding binding = {
         ph_real_us(options->clock), ph_mailboxes_separator(options->mailboxes), present_holder, options};
@@ -90,15 +89,15 @@ struct ph_bytes ph_script_ids(struct ph_deliveries *deliveries, struct ph_id use
                                                       : PH_BYTES("");
 }
 
-struct ph_bytes ph_script_ids_of_source(struct ph_deliveries *deliveries, struct ph_id user,
-                                        struct ph_bytes source, struct ph_arena *arena)
+struct ph_bytes ph_script_ids_of_source(struct ph_deliveries *deliveries, struct ph_bytes source,
+                                        struct ph_arena *arena)
 {
     struct ph_sieve_script *script = NULL;
     struct ph_sieve_diagnostic diagnostic;
     if (ph_holders_have_changed(deliveries->options.accounts)) {
         (void)!ph_sieve_compile(source, &script, &diagnostic);
     }
-    const struct ph_bytes references = ph_script_ids(deliveries, user, script, arena);
+    const struct ph_bytes references = ph_script_ids(deliveries, script, arena);
     ph_sieve_script_unref(&script);
     return references;
 }

@@ -15,11 +15,11 @@
 #include "delivery/delivery.h"
 #include "sieve/script.h"
 
-/* Return the references for a script that is about to be stored. They are the same for every USER. */
-struct ph_bytes ph_script_ids(struct ph_deliveries *deliveries, struct ph_id user,
-                              const struct ph_sieve_script *script, struct ph_arena *arena);
-struct ph_bytes ph_script_ids_of_source(struct ph_deliveries *deliveries, struct ph_id user,
-                                        struct ph_bytes source, struct ph_arena *arena);
+/* Return the references for a script that is about to be stored. */
+struct ph_bytes ph_script_ids(struct ph_deliveries *deliveries, const struct ph_sieve_script *script,
+                              struct ph_arena *arena);
+struct ph_bytes ph_script_ids_of_source(struct ph_deliveries *deliveries, struct ph_bytes source,
+                                        struct ph_arena *arena);
 
 /* For a script that was stored at another time. */
 struct ph_script_binding {

@@ -165,10 +165,9 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
     return is_safer ? former : present;
 }
 
-struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_id user,
-                                              enum ph_rule_author author, struct ph_arena *arena)
+struct ph_rule ph_retention_journal_exemption(struct ph_id user, enum ph_rule_author author,
+                                              struct ph_arena *arena)
 {
-    (void)accounts;
     return (struct ph_rule){ph_term_account(user, arena), PH_BYTES(PH_RETENTION_PREFIX PH_RETENTION_ALL),
                             PH_BYTES(PH_RETENTION_NEVER), .author = author};
 }

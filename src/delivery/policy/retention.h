@@ -43,8 +43,8 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
 /* Reports whether RULE, which may be NULL, is for a name or a special use. */
 bool ph_retention_is_specific(const struct ph_rule *rule);
 /* Returns the exemption of USER, who gets a journal that AUTHOR has set. */
-struct ph_rule ph_retention_journal_exemption(struct ph_accounts *accounts, struct ph_id user,
-                                              enum ph_rule_author author, struct ph_arena *arena);
+struct ph_rule ph_retention_journal_exemption(struct ph_id user, enum ph_rule_author author,
+                                              struct ph_arena *arena);
 /* Returns the site's rule in SCOPE that deletes mail sooner than RULE would in the mailbox that RULE names, or NULL. */
 const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
                                                  const struct ph_rule *rule, struct ph_arena *arena);

@@ -161,8 +161,8 @@ static const struct ph_script_info *find_script(const struct setting *setting, c
 static bool put(struct setting *setting, struct ph_bytes name, struct ph_bytes text,
                 struct ph_script_info *out_info)
 {
-    const struct ph_bytes references = ph_script_ids_of_source(setting->call->request->jmap->deliveries,
-                                                               setting->access->user, text, &setting->arena);
+    const struct ph_bytes references =
+        ph_script_ids_of_source(setting->call->request->jmap->deliveries, text, &setting->arena);
     const int result = ph_scripts_put(setting->mailboxes, setting->access, setting->access->user, name, text,
                                       references, out_info, setting->call->err);
     return result == PH_ELIMIT ? reject(setting, "overQuota", "the account has maxNumberScripts scripts")

@@ -155,8 +155,7 @@ static int store(struct ph_operation *op, struct ph_id user, struct ph_bytes nam
     struct ph_script_info info = {.name = name, .size_bytes = text.len};
     int result = PH_OK;
     if (!has_flag(op, "dry-run")) {
-        const struct ph_bytes references =
-            ph_script_ids_of_source(op->admin->deliveries, user, text, &op->arena);
+        const struct ph_bytes references = ph_script_ids_of_source(op->admin->deliveries, text, &op->arena);
         result = ph_scripts_put(op->admin->mailboxes, &access, user, name, text, references, &info, op->err);
         if (result == PH_OK && activates) {
             result = ph_scripts_activate(op->admin->mailboxes, &access, user, name, op->err);
