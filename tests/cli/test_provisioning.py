@@ -171,6 +171,18 @@ def test_a_group_keeps_its_rules_while_its_members_change(offline):
     assert "would remove team@" in apply(offline, f"domains: [example.org]\ngroups:\n{rules}", "--prune", code=65)["errors"][0]["message"]
 
 
+def test_a_cycle_of_aliases_is_pruned(offline):
+    head = f"domains: [example.org]\nusers: {{{USER}: }}\ngroups:\n"
+    cycle = f"  a@example.org: [b@example.org, {USER}]\n  b@example.org: a@example.org\n  c@example.org: b@example.org\n"
+    for is_closed in (False, True):
+        apply(offline, head + cycle)
+        if is_closed:
+            offline.cli("alias", "remove", "a@example.org", USER, "--type", "group")
+        planned = commands(offline, head, "--prune", "--dry-run")
+        assert commands(offline, head, "--prune") == planned and len(planned) == 4 - is_closed
+        assert offline.json("alias", "list") == []
+
+
 def test_pruning_keeps_what_users_have_set():
     with Store(settings=self_service.SETTINGS, listeners=self_service.LISTENERS) as server:
         apply(server, f"domains: [example.org]\nusers: {{{USER}: {{password: {PASSWORD}}}, {BOB}: }}")

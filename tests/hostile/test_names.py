@@ -120,13 +120,15 @@ def test_overlong_and_eight_bit_names_of_users(server, name):
 def test_aliases_that_explode_and_that_turn_in_circles(server, number):
     """A group of groups of groups, each of which also leads back; a circle without anybody in it."""
     user = make_user(server, f"end-{number}")
-    for level in range(1, 5):
-        for at in range(3):
-            server.alias_add(f"bomb-{number}-{level}@example.org", f"bomb-{number}-{level + 1}-{at}@example.org", "group")
-            server.alias_add(f"bomb-{number}-{level + 1}-{at}@example.org", f"bomb-{number}-{level + 1}@example.org", "group")
     server.alias_add(f"bomb-{number}-5@example.org", user, "group")
+    for level in range(4, 0, -1):
+        for at in range(3):
+            server.alias_add(f"bomb-{number}-{level + 1}-{at}@example.org", f"bomb-{number}-{level + 1}@example.org", "group")
+            server.alias_add(f"bomb-{number}-{level}@example.org", f"bomb-{number}-{level + 1}-{at}@example.org", "group")
+    server.alias_add(f"circle-{number}-b@example.org", user)
     server.alias_add(f"circle-{number}-a@example.org", f"circle-{number}-b@example.org")
     server.alias_add(f"circle-{number}-b@example.org", f"circle-{number}-a@example.org")
+    server.cli("alias", "remove", f"circle-{number}-b@example.org", user)
     mail = Smtp(server, "lmtp").hello()
     mail.say("MAIL FROM:<sender@example.net>", 250)
     mail.say(f"RCPT TO:<bomb-{number}-1@example.org>", 250)

@@ -6,7 +6,6 @@ import email
 import imaplib
 import json
 import re
-import sqlite3
 
 import pytest
 
@@ -103,7 +102,8 @@ def test_nothing_automatic_leaves_for_a_suspended_owner(site):
 
 def test_a_catch_all_gives_no_right_to_send_as_an_alias_of_another_domain(site):
     boss, unknown = "boss@example.org", f"unknown@{ACME}"
-    run(site, f"domain set all --isolation off\nalias add {LIST} {AL}\nalias add @{ACME} {LIST}\nalias add {boss} {unknown}")
+    run(site, f"domain set all --isolation off\nalias add {LIST} {AL}\nalias add {boss} postmaster@{ACME}\nalias add @{ACME} {LIST}")
+    assert f"{unknown} does not exist" in site.refusal("alias", "add", boss, unknown)
     assert receive(site, boss, "caught") == OK
     assert site.send(unknown, [HOME], letter("own domain", unknown), AL)[:9] == OK
     assert site.send(boss, [HOME], letter("other domain", boss), AL)[:9] == "550 5.7.1"
@@ -126,24 +126,12 @@ def test_a_held_forward_is_not_the_only_copy(site):
     assert [item["id"] for item in site.queue()] == incoming
 
 
-def test_a_journal_copy_waits_for_a_rename(site):
-    def change_store(statement):
-        site.server.stop()
-        with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as database:
-            database.execute(statement)
-        site.server.start()
-
+def test_a_journal_follows_a_rename(site):
     site.run("policy", "set", BANK, "journal", AMY)
-    change_store("CREATE TRIGGER interrupt BEFORE DELETE ON user BEGIN SELECT abs(-9223372036854775807 - 1); END")
-    assert "repeat the command" in site.refusal("user", "rename", AMY, LOG, "--no-alias")
-    assert receive(site, BEA, "hello") == OK
-    site.settle("deferred", "held")
-    assert [item["state"] for item in site.queue()] == ["deferred"]
-    change_store("DROP TRIGGER interrupt")
     site.run("user", "rename", AMY, LOG, "--no-alias")
-    site.run("queue", "retry", "--all")
-    site.settle()
-    assert journal(site.folders(LOG)["INBOX"]) == [("hello", "smtp", BEA)]
+    site.add(AMY)
+    assert receive(site, BEA, "hello") == OK
+    assert journal(site.folders(LOG)["INBOX"]) == [("hello", "smtp", BEA)] and site.inbox(AMY) == []
 
 
 def test_each_owner_has_its_own_message_and_sender(site):
@@ -198,10 +186,12 @@ def test_a_broken_journal_defers_nobody(mode):
         assert site.inbox(AL) == site.inbox(BEA) == ["hello"]
         assert held(site) == [("", "journal", 1)] and problems() == [ACME]
         site.add(LOG)
+        assert problems() == [ACME]
+        site.run("policy", "set", ACME, "journal", LOG)
         site.run("queue", "release", "--all")
         site.settle()
-        assert journal(site.folders(LOG)["INBOX"]) == [("hello", "smtp", AL)] and problems() == []
-        assert site.inbox(POSTMASTER) == ["Mail is held: a journal copy cannot be delivered"]
+        assert site.inbox(LOG) == [] and problems() == []
+        assert site.inbox(POSTMASTER)[0] == "Mail is held: a journal copy cannot be delivered" and len(site.inbox(POSTMASTER)) == 2
 
 
 def test_a_journal_covers_every_address_of_its_domain_and_no_other(site):

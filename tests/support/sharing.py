@@ -71,6 +71,7 @@ def check_rights_follow_the_members(one, other):
     owner, ann, bob = users(one, "owner", "ann", "bob")
     team, inner = addresses("team", "inner")
     one.alias_add(team, ann, "group")
+    one.alias_add(inner, owner, "group")
     one.alias_add(team, inner, "group")
     with Session(other, owner) as imap:
         imap.command(b"SETACL INBOX group=missing lr", b"NO")
@@ -99,19 +100,19 @@ def check_rights_follow_the_members(one, other):
         settle(one, other, lambda: not listed(second, owner))
 
 
-def check_a_reused_group_address_is_reported(one, other):
+def check_a_reused_group_address_inherits_nothing(one, other):
     owner, ann, bob = users(one, "owner", "ann", "bob")
     [team] = addresses("team")
-
-    def warning(user):
-        return one.cli("alias", "add", "--type", "group", team, user).stderr
-
-    assert warning(ann) == b""
+    one.alias_add(team, ann, "group")
     one.cli("mailbox", "grant", owner, "INBOX", f"group={team}", "lr")
     one.cli("user", "leave", ann)
-    report = one.cli("check", *([] if one is other else ["--wait", 0]), check=False)
-    assert report.returncode != 0 and b"rights-without-group" in report.stdout and owner.encode() in report.stdout
-    assert b"still has rights" in warning(bob) and warning(owner) == b""
+    assert one.cli("alias", "add", "--type", "group", team, bob).stderr == b""
+    assert [entry["identifier"] for entry in ask(one, "mailbox", "rights", owner, "INBOX")] == [owner]
+    one.cli("mailbox", "create", owner, "New")
+    one.cli("mailbox", "grant", owner, "New", f"group={team}", "lr")
+    with Session(other, bob) as imap:
+        settle(one, other, lambda: listed(imap, owner) == {"New"})
+        imap.on("SELECT", owner, status=b"NO")
 
 
 def check_a_shared_mailbox(one, other):
@@ -326,7 +327,7 @@ CHECKS = [
     check_a_group_follows_its_domain,
     check_filing_into_another_users_mailbox,
     check_rights_follow_the_members,
-    check_a_reused_group_address_is_reported,
+    check_a_reused_group_address_inherits_nothing,
     check_a_shared_mailbox,
     check_identities,
 ]

@@ -123,7 +123,7 @@ x@example.com ida
     assert server.cli("alias", "list").stdout == b""
     totals, messages = run_import(server, "alias", text, "--domain", "example.org")
     assert (totals, messages) == dry, (dry, messages)
-    assert totals == {"added": 7, "unchanged": 1, "skipped": 1, "failed": 7}
+    assert totals == {"added": 6, "unchanged": 1, "skipped": 1, "failed": 8}
     expected = {1: "domain add", 9: "gone@example.org does not exist", 10: "duplicate of line 2", 11: "regular",
                 14: "command", 15: "file", 16: ":include:", 17: "target", 18: "example.com"}  # fmt: skip
     assert set(messages) == set(expected)
@@ -131,11 +131,11 @@ x@example.com ida
     listed = server.cli("alias", "list").stdout.decode().replace("@example.org", "").replace("\t", " ")
     assert sorted(listed.splitlines()) == [
         "@example.net ida alias", "all team alias", "help jon group", "help kim group", "jon jon forward",
-        "jon kim forward", "old gone alias", "postmaster ida alias", "team ida group", "team jon group",
+        "jon kim forward", "postmaster ida alias", "team ida group", "team jon group",
         "team kim+team group", "tickets ida alias",
     ]  # fmt: skip
     totals, _ = run_import(server, "alias", text, "--domain", "example.org")
-    assert totals == {"unchanged": 8, "skipped": 1, "failed": 7}
+    assert totals == {"unchanged": 7, "skipped": 1, "failed": 8}
 
 
 def mailboxes_of(server, address):
@@ -157,22 +157,21 @@ kim@example.org    kim@example.com
 sales@example.org  web1-ida
 near@example.org   ida, web1-ida
 far@example.org    ida, farther
-farther@example.org sales
+farther@example.org last@example.net
+last@example.org   jon, far
 @example.org       max
 """
     dry = run_import(server, "alias", text, "--domain", "example.org", "--dry-run")
-    caught = "web1-ida@example.org does not exist, so the catch-all gives its mail to max@example.org"
     assert run_import(server, "alias", text, "--domain", "example.org") == dry
-    assert dry[1] == {1: "web1-ida@example.org does not exist, so it receives no mail",
-                      2: "jonn@example.net does not exist, so it receives no mail",
-                      3: "kim@example.com does not exist, so it receives no mail", 4: caught, 5: caught}
-    expected = {"ida": ["ida"], "ida+tag": ["ida"], "jon": ["jon"], "kim": ["kim"], "sales": ["max"], "unknown": ["max"],
-                "near": ["ida", "max"], "far": ["ida", "max"]}
+    missing = {1: "web1-ida@example.org", 2: "jonn@example.net", 3: "kim@example.com", 4: "web1-ida@example.org", 5: "web1-ida@example.org"}
+    assert {line: message.partition(" does not exist")[0] for line, message in dry[1].items()} == missing
+    expected = {"ida": ["ida"], "ida+tag": ["ida"], "jon": ["jon"], "kim": ["kim"], "unknown": ["max"], "near": ["ida"],
+                "far": ["ida", "jon"], "last": ["ida", "jon"]}
     assert {name: mailboxes_of(server, f"{name}@example.org") for name in expected} == expected
 
-    assert b"so the catch-all gives its mail to max@example.org" in server.cli("alias", "add", "a@example.org", "b@example.net").stderr
-    assert b"so the catch-all discards its mail" in server.cli("alias", "add", "c@example.org", "d@example.com").stderr
-    report = server.cli("check", check=False, timeout=600).stdout.decode()
-    assert "alias sales@example.org leads to web1-ida@example.org, which does not exist, so the catch-all gives its mail to max@" in report
-    assert "the forward jon@example.org leads to jonn@example.net, which does not exist" in report
-    assert report.count("so the catch-all") == 4
+    before = server.cli("alias", "list").stdout
+    for target in ("b@example.org", "b@example.net", "b@example.com"):  # a catch-all would take each
+        refusal = server.cli("alias", "add", "a@example.org", target, check=False)
+        assert refusal.returncode == 67 and f"{target} does not exist".encode() in refusal.stderr
+    assert server.cli("alias", "list").stdout == before and b"sales@" not in before
+    assert b"does not exist" not in server.cli("check", check=False, timeout=600).stdout

@@ -59,12 +59,14 @@ static void report_used_share(const struct ph_deliveries_options *options, struc
 bool ph_owner_has_used_share(const struct ph_delivery *delivery, struct ph_id owner)
 {
     const struct ph_sending_options *sending = &delivery->shared->options.sending;
-    const bool is_used = sending->owner_bytes > 0 && sending->queue != NULL &&
-                         delivery->outgoing.resumed == NULL &&
-                         ph_queue_owner_bytes(sending->queue, owner,
-                                              ph_name_held_since_us(delivery->shared->options.accounts,
-                                                                    ph_delivery_name(delivery, owner))) >=
-                             sending->owner_bytes;
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
+    if (sending->owner_bytes == 0 || sending->queue == NULL || delivery->outgoing.resumed != NULL) {
+        return false;
+    }
+    const uint64_t since_us = ph_id_is_renamed(ph_accounts_states(accounts), owner)
+                                  ? 0
+                                  : ph_name_held_since_us(accounts, ph_delivery_name(delivery, owner));
+    const bool is_used = ph_queue_owner_bytes(sending->queue, owner, since_us) >= sending->owner_bytes;
     if (is_used && !delivery->is_dry_run) {
         report_used_share(&delivery->shared->options, owner);
     }

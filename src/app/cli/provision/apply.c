@@ -322,7 +322,9 @@ static int ask_step(struct apply *apply, const json_t *step, bool is_preview)
                                       &answer, &apply->err);
     add_note(apply->warnings, ph_json_number(step, "line"), ph_json_text(answer, "warning"));
     add_note(apply->warnings, ph_json_number(step, "line"), ph_json_text(answer, "notice"));
-    return result;
+    /* In a cycle of aliases, the first one that ends takes the mappings that lead to it along. */
+    return result == PH_ENOTFOUND && strcmp(ph_json_text(step, "operation"), "alias remove") == 0 ? PH_OK
+                                                                                                  : result;
 }
 
 static int run_steps(struct apply *apply)
