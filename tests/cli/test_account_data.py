@@ -171,18 +171,24 @@ def test_the_postmaster_is_protected(make_site):
     site.run("user", "remove", ANN, "--force")
 
 
-@pytest.mark.parametrize(("postmaster", "user", "options", "warns"), [
-    (ANN, ANN, ["--no-alias"], True),
-    (ANN, ANN, [], False),
-    (BOARD, ANN, ["--no-alias"], False),  # the alias follows the user
-    ("", "postmaster@example.org", ["--no-alias"], True),
+@pytest.mark.parametrize(("postmaster", "options", "is_refused"), [
+    (ANN, ["--no-alias"], True),
+    (ANN, [], False),
+    (BOARD, ["--no-alias"], False),  # the alias follows the user
 ])
-def test_a_rename_warns_if_the_postmaster_is_lost(make_site, postmaster, user, options, warns):
+def test_a_rename_does_not_lose_the_postmaster(make_site, postmaster, options, is_refused):
     site = make_site(smtp={"postmaster": postmaster})
-    site.add(user)
-    site.server.alias_add(BOARD, user)
-    assert (b"smtp.postmaster" in site.server.cli("user", "rename", user, CY, *options).stderr) == warns
-    assert site.receive("postmaster@example.org") == (550 if warns else 250)
+    site.add(ANN)
+    site.server.alias_add(BOARD, ANN)
+    result = site.server.cli("user", "rename", ANN, CY, *options, check=False)
+    assert (result.returncode, b"smtp.postmaster" in result.stderr) == ((77, True) if is_refused else (0, False))
+    assert site.receive("postmaster@example.org") == 250 and site.inbox(ANN if is_refused else CY) == ["hello"]
+
+
+def test_a_rename_warns_if_a_domain_loses_its_postmaster(site):
+    site.add("postmaster@example.org")
+    assert b"smtp.postmaster" in site.server.cli("user", "rename", "postmaster@example.org", CY, "--no-alias").stderr
+    assert site.receive("postmaster@example.org") == 550
 
 
 def test_what_an_earlier_release_left_is_found(site):
@@ -219,16 +225,22 @@ def test_an_alias_can_discard_its_mail(site):
     assert site.receive("noreply@example.org") == 550
 
 
-def test_a_name_without_its_user_is_not_inherited(site):
-    """An interrupted restore leaves this state."""
+@pytest.mark.parametrize("name", [ANN, BOB])
+def test_a_newcomer_inherits_nothing_from_an_interrupted_restore(site, name):
     site.add(ANN)
-    site.run("user", "rename", ANN, BOB)
-    site.put_script(BOB, 'redirect "home@example.net";')
-    before = site.json("user", "show", BOB)
-    change_store(site, f"DELETE FROM user WHERE name = '{BOB}'")
-    site.add(BOB)
-    shown = site.json("user", "show", BOB)
-    assert shown["earlier_ids"] == [before["id"]] != [shown["id"]] and shown["redirects"] == []
+    if name != ANN:
+        site.run("user", "rename", ANN, name)
+    site.run("user", "set", name, "--oidc-subject", "leaver", "--protocols", "imap")
+    before = site.json("user", "show", name)
+    site.run("backup", site.backups / "backup")
+    site.run("user", "remove", name)
+    change_store(site, "CREATE TRIGGER interrupt BEFORE INSERT ON user BEGIN SELECT abs(-9223372036854775807 - 1); END")
+    site.refusal("restore", site.backups / "backup", "--user", name)
+    change_store(site, "DROP TRIGGER interrupt")
+    site.add(name)
+    shown = site.json("user", "show", name)
+    assert shown["earlier_ids"] == [before["id"]] != [shown["id"]] and shown["oidc_subject"] is None
+    assert site.login(name, protocol="pop3") == logins.OK
 
 
 def test_delayed_mail_for_an_alias_with_a_tag_stays_with_the_alias(site):

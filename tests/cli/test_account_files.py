@@ -84,6 +84,7 @@ def test_alias_targets_on_this_host(site, is_domain):
     hosts = ["LocalHost.", "localhost.localdomain", "localhost.example.org", "[127.0.0.1]", HOSTNAME]
     if is_domain:
         site.server.domain_add(HOSTNAME)
+        site.add(f"ann@{HOSTNAME}")
     assert run_import(site, "alias", "".join(f"a{number}: ann@{host}\n" for number, host in enumerate(hosts))).returncode == 0
     assert [item["target"] for item in site.json("alias", "list")] == [ANN] * 4 + [f"ann@{HOSTNAME}" if is_domain else ANN]
 

@@ -172,5 +172,6 @@ def test_a_target_that_is_no_address_gets_the_reason_of_the_import(offline, targ
 
 def test_an_address_may_start_like_a_file(offline):
     offline.add_alice()
+    offline.cli("alias", "add", "/s=lee/@example.org", USER)
     offline.cli("alias", "add", "list@example.org", "/s=lee/@example.org")
     assert b"address has no domain" in offline.cli("alias", "add", "list@example.org", "lee", check=False).stderr

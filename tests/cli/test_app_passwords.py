@@ -92,35 +92,32 @@ def test_they_follow_the_account(server):
     assert server.json("app-password", "list", USER) == []
 
 
-def backdate_credentials(server, minutes):
-    server.stop()
-    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db")) as db, db:
-        for table in ("appPassword", "admintoken"):
-            db.execute(f"UPDATE {table} SET created = created - ?", [minutes * 60 * 1000])
-    server.start()
-
-
-def test_a_credential_that_is_older_than_the_account_is_refused(server):
-    """A repair of Cassandra can bring a former holder's rows. Those of a first holder work at any age, as in earlier releases."""
+def test_a_credential_of_an_earlier_holder_of_the_address_is_refused(server):
+    """A repair of Cassandra can bring back the rows of a removed user."""
     def credentials(user):
-        return user, create(server, "phone", user=user), server.json("token", "create", user[:3], "--user", user)["token"]
+        return create(server, "phone", user=user), server.json("token", "create", user[:3], "--user", user)["token"]
 
     def access(user, password, token):
         return accepted_by(server, password, user), jmap_status(server, user, token)
 
+    def database():
+        return contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db", timeout=60))
+
     server.user_add(BOB, PASSWORD)
+    removed, renamed = credentials(BOB), credentials(USER)
+    with database() as db:
+        rows = [(table, row) for table in ("appPassword", "admintoken") for row in db.execute(f"SELECT * FROM {table}")]
     server.user_remove(BOB)
     server.user_add(BOB, PASSWORD)
-    first, later = credentials(USER), credentials(BOB)
-    backdate_credentials(server, 1)  # as by a slow clock
-    assert access(*first) == access(*later) == (PROTOCOLS, 200)
-    backdate_credentials(server, 60)
-    assert (access(*first), access(*later)) == ((PROTOCOLS, 200), ([], 401))
-
-    # A renamed account keeps its age, although its new name was given up later.
+    server.stop()
+    with database() as db, db:
+        for table, row in rows:
+            db.execute(f"INSERT OR REPLACE INTO {table} VALUES ({','.join('?' * len(row))})", row)
+    server.start()
+    assert access(BOB, *removed) == ([], 401)
     server.user_remove(BOB)
     server.cli("user", "rename", USER, BOB)
-    assert access(BOB, *first[1:]) == (PROTOCOLS, 200)
+    assert (access(BOB, *renamed), access(BOB, *removed)) == ((PROTOCOLS, 200), ([], 401))
 
 
 def test_a_push_subscription_belongs_to_its_app_password():

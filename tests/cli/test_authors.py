@@ -216,7 +216,8 @@ def test_a_customer_gives_no_leavers_forward_to_a_user_whom_the_site_suspended(s
 
 def test_the_posters_of_the_site_are_complete(site, acme):
     group = f"all@{acme.domain}"
-    site.server.alias_add(group, acme.al, "group")
+    for member in (acme.al, acme.bo):
+        site.server.alias_add(group, member, "group")
     assert acme.ask(f"PUT /policy/posters/{group}/{acme.bo}") == 200
     assert f"still apply: {acme.bo}" in run(site.server, f"poster add {group} {acme.al}")
     assert acme.ask(f"PUT /policy/posters/{group}/0.0.0.0%2F0") == acme.ask(f"DELETE /policy/posters/{group}/{acme.al}") == 403
@@ -284,10 +285,14 @@ def test_the_mail_of_the_site_never_falls_to_a_customer():
         assert site.receive("postmaster") == 550
 
 
-def test_an_alias_to_a_subaddress_reserves_the_user(site, acme):
-    site.server.alias_add(f"desk@{DOMAIN}", f"spare+x@{acme.domain}")
-    assert acme.ask("PUT /users/spare@{domain}", password=PASSWORD) == acme.ask("PUT /address/groups/spare@{domain}/{al}") == 403
-    assert acme.ask("PUT /users/spared@{domain}", password=PASSWORD) == 204
+def test_a_customer_cannot_claim_the_target_of_the_sites_alias(site, acme):
+    desk, spare = f"desk@{DOMAIN}", f"spare@{acme.domain}"
+    assert "does not exist" in site.refusal("alias", "add", desk, f"spare+x@{acme.domain}")
+    site.add(spare)
+    site.server.alias_add(desk, f"spare+x@{acme.domain}")
+    site.run("user", "remove", spare)
+    assert acme.ask(f"PUT /users/{spare}", password=PASSWORD) == 204
+    assert site.receive(desk) == 550
 
 
 def test_the_help_desk_restores_only_by_date(site, acme):

@@ -336,31 +336,33 @@ def test_the_address_for_problems_gets_an_alias(make):
 
 
 @pytest.mark.problem("ACCOUNT")
-def test_an_interrupted_rename_of_a_user_is_repeated(make):
+def test_a_command_that_did_not_reach_every_datacenter_is_repeated(make):
     site = make()
-    with failing(site.server, "DELETE ON user"):
-        site.refusal("user", "rename", ANN, BOB)
-        problem = assert_reported(site.server.restart(), "account", "has not ended")
-    follow(site.server, problem)
+    site.run("user", "suspend", ANN)
+    execute(site.server, f"UPDATE annotation SET key = 'L/{ANN}', value = 'leave' WHERE key = 's/{ANN}'")
+    site.server.restart()
+    site.run("user", "rename", ANN, BOB, "--no-alias")
+    site.add(ANN)
+    follow(site.server, assert_reported(site.server, "account", f"`user leave` for {BOB}"))
     assert_cleared(site.server, "account")
-    assert site.run("user", "list").split() == [BOB]
+    assert [site.receive(user) for user in (ANN, BOB)] == [250, 550]
 
 
-def test_a_full_account_stays_a_problem_during_its_rename(make):
+def test_a_full_account_stays_a_problem_after_its_rename(make):
     site = make()
     site.run("quota", "set", ANN, "--bytes", "1")
     with pytest.raises(smtplib.SMTPRecipientsRefused, match="452"), site.smtp() as client:
         client.sendmail(STRANGER, [ANN], letter("small", STRANGER, ""))
-    with failing(site.server, "DELETE ON user"):
-        site.server.restart()
-        site.refusal("user", "rename", ANN, BOB)
-        assert len(problems(site.server, "account-full")) == 1
+    site.run("user", "rename", ANN, BOB, "--no-alias")
+    site.add(ANN)
+    [problem] = problems(site.server.restart(), "account-full")
+    assert BOB in problem["text"] and ANN not in problem["text"] + problem["command"]
 
 
 @pytest.mark.problem("DOMAIN_RENAME")
 def test_an_interrupted_rename_of_a_domain_is_repeated(make):
     site = make()
-    with failing(site.server, "DELETE ON user"):
+    with failing(site.server, "INSERT ON annotation WHEN new.key GLOB 'o/*'"):  # the new name of an account
         site.refusal("domain", "rename", DOMAIN, "new.example")
         problem = assert_reported(site.server.restart(), "domain-rename")
     follow(site.server, problem)

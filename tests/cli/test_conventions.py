@@ -150,7 +150,8 @@ def test_one_command_revokes_a_shared_mailbox(site, tmp_path):
     assert b"this access remains: " in site.cli("shared-mailbox", "revoke", desk, USER).stderr
     assert b"was removed earlier" in site.cli("apply", tmp_path / "site.yaml", "--dry-run").stderr
     assert [rule["user"] for rule in site.json("send-as", "list")] == [team]
-    site.cli("alias", "remove", team, USER, "--type", "group")
-    site.cli("shared-mailbox", "revoke", desk, team)
-    assert site.json("send-as", "list") == [] == site.json("user", "show", desk)["shares"]
+    for words in (("shared-mailbox", "revoke", desk, team), ("alias", "remove", team, USER, "--type", "group")):
+        site.cli("shared-mailbox", "create", desk, team)
+        site.cli(*words)
+        assert site.json("send-as", "list") == [] == site.json("user", "show", desk)["shares"]
     assert [site.code("shared-mailbox", "revoke", address, team) for address in (desk, "none@example.org", USER)] == [67, 67, 73]

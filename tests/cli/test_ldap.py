@@ -13,7 +13,7 @@ import ssl
 import time
 
 import pytest
-from test_lifecycle import change_store
+from test_lifecycle import change_store, interrupt_renames
 
 from support.certificates import Authority
 from support.client_certificates import root_ca, rule
@@ -195,18 +195,18 @@ def test_a_cached_dn_does_not_open_the_account_of_an_earlier_entry(slapd, serve)
     assert [login(server, BOB, "other password") for _ in range(2)] == ["UNAVAILABLE", 0]
 
 
-def test_completing_an_interrupted_rename_leaves_the_address_to_the_new_entry(slapd, serve):
+def test_a_new_entry_gets_no_mail_until_the_earlier_account_is_renamed(slapd, serve):
     dn = person(slapd, "bob")
     server = serve()
     assert send(server, BOB) == 250
     slapd.delete(dn)
     person(slapd, "bob")
-    change_store(server, "CREATE TRIGGER interrupt BEFORE DELETE ON user BEGIN SELECT abs(-9223372036854775807 - 1); END")
+    interrupt_renames(server)
     assert send(server, BOB) == 451
     change_store(server, "DROP TRIGGER interrupt")
-    (former,) = [user for user in server.lines("user", "list") if ".former-" in user]
-    server.cli("user", "rename", BOB, former)
     assert [login(server, BOB), send(server, BOB), login(server, BOB)] == [0, 250, 1]
+    (former,) = [user for user in server.lines("user", "list") if ".former-" in user]
+    assert len(server.json("message", "list", former)) == 1
 
 
 def test_an_outage_is_temporary_on_every_protocol(slapd, make):

@@ -14,7 +14,7 @@ from support import lifecycle
 from support.account import Account
 from support.lifecycle import LISTENERS, MESSAGE, PASSWORD, SETTINGS, deliver, jmap_of, jmap_status
 from support.managesieve import ManageSieve
-from support.user_lists import accepts, run_import
+from support.user_lists import accepts
 
 OLD, NEW, FRIEND = "old@example.org", "new@example.org", "friend@example.org"
 
@@ -78,16 +78,16 @@ def test_aliases_to_a_subaddress_follow_the_rename(server):
     assert [Account(server, user, PASSWORD).count() for user in (NEW, OLD, FRIEND)] == [2, 0, 0]
 
 
-def test_a_delivery_that_began_before_the_rename_is_deferred(server):
+def test_a_delivery_that_began_before_the_rename_reaches_the_account(server):
     server.user_add(OLD, PASSWORD)
     with smtplib.LMTP(*server.address("lmtp", "none"), local_hostname="client.example", timeout=60) as client:
         client.ehlo()
         client.mail("sender@example.net")
         assert client.rcpt(OLD)[0] == 250
-        server.cli("user", "rename", OLD, NEW)
-        assert client.data(MESSAGE)[0] == 451
-        assert client.sendmail("sender@example.net", [OLD], MESSAGE) == {}
-    assert Account(server, NEW, PASSWORD).count() == 1
+        server.cli("user", "rename", OLD, NEW, "--no-alias")
+        server.user_add(OLD, PASSWORD)
+        assert client.data(MESSAGE)[0] == 250
+    assert [Account(server, user, PASSWORD).count() for user in (NEW, OLD)] == [1, 0]
 
 
 def test_impossible_renames_change_nothing(server):
@@ -107,38 +107,23 @@ def change_store(server, statement):
     server.start()
 
 
-@pytest.mark.long
-def test_an_interrupted_rename_defers_mail_and_is_completed_by_repeating_it(server):
+def interrupt_renames(server):
+    """Fails the write of an account's new name. RAISE would look like an unmet condition."""
+    overflow = "abs(-9223372036854775807 - 1)"
+    change_store(server, f"CREATE TRIGGER interrupt BEFORE INSERT ON annotation WHEN new.key GLOB 'o/*' BEGIN SELECT {overflow}; END")
+
+
+def test_a_failed_rename_changes_nothing(server):
     user_token = lifecycle.furnish(server, OLD, FRIEND)
     change_store(server, "SELECT 1")  # a crash raises UIDNEXT
     before = lifecycle.snapshot(server, OLD, FRIEND, user_token)
-    overflow = "abs(-9223372036854775807 - 1)"  # an error; RAISE would look like an unmet condition
-    for table in "mailboxPathV3", "rrt", "aclv2", "subscription", "quotaLimit", "user":
-        change_store(server, "DROP TRIGGER IF EXISTS interrupt")
-        change_store(server, f"CREATE TRIGGER interrupt BEFORE DELETE ON {table} BEGIN SELECT {overflow}; END")
-        assert b"repeat the command" in server.cli("user", "rename", OLD, NEW, "--no-alias", check=False).stderr, table
-        assert deliver(server, OLD) == deliver(server, NEW) == 451
-        assert server.code("user", "remove", NEW, "--yes") == server.code("user", "rename", OLD, "x@example.org") == 75
+    interrupt_renames(server)
+    assert server.code("user", "rename", OLD, NEW) != 0
+    assert lifecycle.snapshot(server, OLD, FRIEND, user_token) == before and deliver(server, NEW) == 550
     change_store(server, "DROP TRIGGER interrupt")
     server.cli("user", "rename", OLD, NEW, "--no-alias")
-    assert lifecycle.snapshot(server, NEW, FRIEND, user_token) == before
-
-
-def test_an_import_refuses_a_user_who_is_being_renamed(server):
-    server.user_add(OLD, PASSWORD)
-    change_store(server, "CREATE TRIGGER interrupt BEFORE DELETE ON user BEGIN SELECT abs(-9223372036854775807 - 1); END")
-    assert b"repeat the command" in server.cli("user", "rename", OLD, NEW, check=False).stderr
-    totals, messages = run_import(server, "user", f"{OLD}:{{PLAIN}}new password\n{FRIEND}:{{PLAIN}}{PASSWORD}\n", "--update")
-    assert totals == {"failed": 1, "added": 1} and "being renamed" in messages[1]
-
-
-def test_no_rule_is_made_for_the_next_holder_of_a_name_that_is_being_renamed(server):
-    for user in (OLD, FRIEND):
-        server.user_add(user, PASSWORD)
-    change_store(server, "CREATE TRIGGER interrupt BEFORE DELETE ON user BEGIN SELECT abs(-9223372036854775807 - 1); END")
-    assert b"repeat the command" in server.cli("user", "rename", OLD, NEW, "--no-alias", check=False).stderr
-    for words in (("deputy", "add", FRIEND, OLD), ("send-as", "grant", FRIEND, OLD), ("forwarding", "allow", "example.net", "--user", OLD)):
-        assert b"being renamed" in server.cli(*words, check=False).stderr, words
+    assert lifecycle.snapshot(server, NEW, FRIEND, user_token) == before and deliver(server, OLD) == 550
+    assert server.json("check") == []
 
 
 def test_resuming_drops_a_password_that_was_cached_during_the_suspension(server):

@@ -88,6 +88,7 @@ def check_addresses(api):
         api.request("PUT", "address", "aliases", user, "sources", alias)
     members = [f"member{number:02}@three.example" for number in range(12)]
     for member in members:
+        api.request("PUT", "users", member, body={"password": "correct-horse-battery"})
         api.request("PUT", "address", "groups", "team@three.example", member)
     api.request("PUT", "address", "forwards", user, "targets", members[0])
 

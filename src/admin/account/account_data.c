@@ -12,6 +12,7 @@
 #include "base/local.h"
 #include "base/thread.h"
 #include "mailbox/owner.h"
+#include "store/account/mapping.h"
 #include "store/account/user.h"
 
 int ph_kind_put(struct ph_kind_run *run, json_t *value)
@@ -339,6 +340,33 @@ int ph_account_purge(const struct ph_account_job *job)
     return ph_account_clear(job, PH_ACCOUNT_PURGE, NULL);
 }
 
+static int stop_at_mapping(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+{
+    (void)row;
+    (void)arena;
+    (void)ctx;
+    return 1;
+}
+
+/* A restore gives an address an older id, and then adds the user. Ends that id if ROW shows it, and nothing holds it. */
+static int end_unfinished_restore(const struct ph_account_job *job, struct ph_address_row row)
+{
+    struct ph_accounts *accounts = job->admin->accounts;
+    if (ph_account_id_made_us(row.id) >= ph_account_id_made_us(row.previous) ||
+        ph_account_state_has_subject(ph_accounts_states(accounts), PH_RULE_ROUTE,
+                                     ph_term_holder(row.id, job->arena), PH_BYTES(""))) {
+        return PH_OK;
+    }
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    int result = ph_store_user_check(job->admin->db, row.id, job->err);
+    if (result == PH_ENOTFOUND) {
+        result = ph_store_mapping_each(job->admin->db, row.id.text, stop_at_mapping, NULL, job->err);
+        result = result == PH_OK ? ph_id_end(accounts, row.id, job->err) : result;
+    }
+    (void)ph_db_set_everywhere(was_everywhere);
+    return result == 1 ? PH_OK : result;
+}
+
 /* A server that has not learned of the new id would still resolve the address to the previous one. */
 int ph_account_prepare_name(const struct ph_account_job *job, struct ph_bytes address)
 {
@@ -346,7 +374,7 @@ int ph_account_prepare_name(const struct ph_account_job *job, struct ph_bytes ad
     struct ph_account_states *states = ph_accounts_states(accounts);
     /* Another server may have removed the user less than a poll ago. */
     PH_TRY(ph_account_learn_changes(job->admin, job->err));
-    const struct ph_address_row row = ph_address_row(states, address);
+    struct ph_address_row row = ph_address_row(states, address);
     if (job->is_dry_run || !ph_id_is_set(row.previous) || ph_accounts_is_shared_with_james(accounts)) {
         return PH_OK;
     }
@@ -354,6 +382,8 @@ int ph_account_prepare_name(const struct ph_account_job *job, struct ph_bytes ad
     if (found != PH_ENOTFOUND) {
         return found;
     }
+    PH_TRY(end_unfinished_restore(job, row));
+    row = ph_address_row(states, address);
     ph_account_await_servers(job->admin, row.since_us);
     if (ph_account_has_ended(job->admin, row.previous)) {
         struct ph_error ignored = {0}; /* what stays leads nowhere, and `check` finds it */

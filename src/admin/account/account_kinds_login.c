@@ -351,13 +351,23 @@ static int list_references(struct ph_kind_run *run)
     return PH_OK;
 }
 
+/* `apply` must take a user's old address for that of a removed user, so the note of its end as an alias is backdated. */
+static int remove_reference(struct ph_kind_run *run, const struct ph_mapping *mapping)
+{
+    struct ph_accounts *accounts = run->admin->accounts;
+    const struct ph_id previous = ph_address_row(ph_accounts_states(accounts), mapping->source).previous;
+    const struct ph_granted alias = {PH_RECORD_ALIASES, mapping->source, PH_BYTES(""), .withdrawn_us = 1};
+    PH_TRY(ph_reference_remove(accounts, mapping, run->err));
+    return ph_id_eq(previous, run->user) ? ph_withdrawn_note(accounts, &alias, run->err) : PH_OK;
+}
+
 static int remove_references(struct ph_kind_run *run)
 {
     PH_TRY(find_references(run));
     for (const struct ph_reference *at = run->references; at != NULL; at = at->next) {
         if (is_of_member(run, &at->mapping)) {
             PH_TRY(ph_withdrawn_note_mapping(run->admin, &at->mapping, run->err));
-            PH_TRY(ph_reference_remove(run->admin->accounts, &at->mapping, run->err));
+            PH_TRY(remove_reference(run, &at->mapping));
         }
     }
     return PH_OK;
