@@ -164,8 +164,7 @@ static struct ph_bytes name_of(const struct ph_auth *auth, struct ph_id user)
 static void clear_hash_problem(const struct ph_auth *auth, struct ph_id user)
 {
     PH_LOCAL_ARENA(arena);
-    ph_problem_clear(auth->options.log, PH_PROBLEM_PASSWORD_HASH,
-                     ph_arena_strdup(&arena, name_of(auth, user)));
+    ph_problem_clear(auth->options.log, PH_PROBLEM_PASSWORD_HASH, ph_arena_strdup(&arena, user.text));
 }
 
 static void uncache(struct ph_auth *auth, struct ph_id user, bool ends_logins)
@@ -215,7 +214,8 @@ static void report_hash(struct ph_auth *auth, const struct ph_user_row *row, str
                 ph_arena_printf(arena,
                                 "%s cannot log in: the password hash is damaged, or its algorithm is unknown",
                                 name),
-                name, .domain = ph_arena_strdup(arena, ph_domain_of(ph_bytes_str(name))),
+                ph_arena_strdup(arena, user.text),
+                .domain = ph_arena_strdup(arena, ph_domain_of(ph_bytes_str(name))),
                 .command = ph_arena_printf(arena, "posthouse user passwd %s", name)});
     }
 }

@@ -93,7 +93,7 @@ static int hash_in_turn(struct ph_accounts *accounts, struct ph_bytes password, 
                         struct ph_user_row *row, struct ph_error *err)
 {
     static struct ph_turnstile hashes = PH_TURNSTILE(2);
-    const struct ph_owners owners = ph_owners_of_user(row->id.text);
+    const struct ph_owners owners = ph_owners_of_user(ph_user_name(accounts, row->id));
     ph_turnstile_enter(&hashes, &owners);
     const int result = ph_user_hash_password(accounts, password, arena, row, err);
     ph_turnstile_leave(&hashes, &owners);

@@ -483,7 +483,8 @@ static void send_if_due(struct device *device)
     if (has_something && device->next_us <= ph_mono_us(pusher->jmap->clock) &&
         !has_busy_one(pusher, device->user)) {
         atomic_store(&device->is_busy, true);
-        const struct ph_owners owners = ph_owners_of_user(user_of(device).text);
+        const struct ph_owners owners =
+            ph_owners_of_user(ph_user_name(pusher->jmap->accounts, user_of(device)));
         if (ph_jobs_submit_for(pusher->senders, &device->job, &owners) != PH_OK) {
             atomic_store(&device->is_busy, false);
         }
