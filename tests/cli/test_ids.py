@@ -57,13 +57,11 @@ def give_everything(site):
     with jmap_of(site, OLD) as jmap:
         jmap.call("Identity/set", update={"self": {"bcc": [{"email": FRIEND}]}})
     enrol(Page(site.server).sign_in(OLD))
-    with Jmap(jmap.address, OLD, site.app_password(OLD)) as phone:
-        subscribe(phone, "https://{}:{}/push".format(*phone.address))  # the server's own port, which ignores it
     run_all(site, f"""
         alias add {HELPER} {OLD} --type forward
         alias add {GROUP} {OLD} --type group
         alias add tagged@example.org {OLD.replace("@", "+tag@")}
-        user set {OLD} --oidc-subject miller --networks 127.0.0.0/8
+        user set {OLD} --oidc-subject miller --protocols imap,jmap
         admin add {HELPER} --role administrator
         admin add {OLD} --role auditor
         support grant {OLD} --to {HELPER} --reason ticket
@@ -80,7 +78,10 @@ def give_everything(site):
         forwarding allow example.net --user {OLD}
         hold add {OLD} --reason dispute
         route add {OLD} default""")
+    with Jmap(jmap.address, OLD, site.app_password(OLD)) as phone:
+        made = subscribe(phone, "https://{}:{}/push".format(*phone.address))  # the server's own port, which ignores it
     shown = site.json("user", "show", OLD)
+    assert shown["push"] == [made]
     unset = {name for name, value in shown.items() if not value}
     assert unset <= {"suspended", "closed", "credentials_valid_after", "shared_mailbox", "earlier_ids", "links_made"}
 
@@ -188,10 +189,11 @@ def test_each_holder_sees_only_their_own_and_no_id_is_shown(site):
     with imap_of(site.server, FRIEND) as imap:
         shown["shares"] = imap.command(b'LIST "" *').decode()
     assert shared(NEW, "aardvark").decode() in shown["shares"] and shared(OLD, "zebra").decode() in shown["shares"]
-    for command in ("user list", "user export", "alias list", "token list", "send-as list", "deputy list", "sender list", "quota list",
-                    "hold list", "queue list", "dump", f"user show {FRIEND}", f"user show {HELPER}", "audit", f"trace --from {STRANGER}"):
-        shown[command] = site.run(*command.split()) + site.run("--json", *command.split())
-        assert OLD in shown[command] and (NEW in shown[command] or command.startswith("trace")), command
+    lists = ("user list", "user export", "alias list", "token list", "send-as list", "deputy list", "sender list", "quota list",
+             "hold list", "queue list", "dump", f"user show {FRIEND}", f"user show {HELPER}", "audit", f"trace --from {STRANGER}")
+    for command in lists:
+        shown[command] = output_of(site, *command.split()) + output_of(site, "--json", *command.split())
+    assert {name: text for name, text in shown.items() if name in lists and not (OLD in text and NEW in text)} == {}
     site.refuse_deferred()
     until(lambda: [site.inbox(NEW), site.inbox(OLD)] == [["aardvark", "bounce of aardvark"], ["bounce of zebra", "zebra"]])
     shown["mail"] = repr([site.folders(user) for user in (OLD, NEW, FRIEND)])

@@ -69,6 +69,11 @@ static int each_token(const struct ph_admin_token_row *row, void *ctx)
     struct ph_bytes scopes = row->scopes;
     const struct ph_bytes domains =
         ph_customer_domains(op->admin->accounts, ph_token_split_domains(&scopes), &op->arena);
+    const struct ph_id user = ph_token_user(scopes);
+    if (ph_id_is_set(user)) {
+        scopes =
+            ph_bytes_str(ph_arena_printf(&op->arena, PH_TOKEN_OF_USER "%s", ph_op_address_text(op, user)));
+    }
     return ph_op_item(ctx,
                       json_pack("{s:o, s:o, s:o, s:o, s:o}", "name", ph_op_string(row->name), "scopes",
                                 ph_op_string(scopes), "created", ph_op_date(row->created_ms), "expires",
