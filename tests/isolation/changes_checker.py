@@ -16,6 +16,7 @@ The kinds of violation:
     mail-ended      mail has followed a link that has ended
     mail            mail has arrived by no known route
     queue-tenure    mail that was queued in an earlier tenure is delivered; within one tenure, the kind is queue
+    record          an account has a setting, a rule, a token, a mailbox or a script of another account
     hold            a customer has released what the site held
     change          a domain has changed its customer without the --force that it needs; change-unlisted: its links are not listed
     restore         a restore has added a user to a domain that has changed hands

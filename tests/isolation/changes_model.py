@@ -47,9 +47,20 @@ class Account:
     names: dict = dataclasses.field(default_factory=dict)  # each earlier name, and whether `domain rename` has replaced it
     secrets: dict = dataclasses.field(default_factory=dict)  # each other password: True if valid, False if ended, None if open
     sessions: dict = dataclasses.field(default_factory=dict)  # each session of the console, and whether it may be valid
+    marks: list = dataclasses.field(default_factory=list)
 
     def accepts(self, secret):
         return secret == self.password or self.secrets.get(secret, False) is not False
+
+
+@dataclasses.dataclass(eq=False)
+class Mark:
+    """A record of an account that affects neither mail nor logins here. No other record contains its `text`."""
+
+    text: str
+    is_of_address: bool  # it is for a subaddress, which a rename leaves behind
+    is_sure: bool = True
+    is_applied: bool = False  # a file has stored it again, for whoever had the name
 
 
 @dataclasses.dataclass(eq=False)
@@ -238,6 +249,19 @@ class Model:
         for one in things:
             one.is_sure = False
 
+    def end_with_targets(self):
+        """A reference ends with the user, alias or group that it names, and an alias or a group with its last target."""
+        edges = [one for one in self.find(*MAPPINGS, "forward") if self.peers(one.target) and not self.user(one.target)]
+        ended = [one for one in edges if not self.find(*MAPPINGS, source=one.target)]
+        unsure = [one for one in edges if one.is_sure and not any(step.is_sure for step in self.find(*MAPPINGS, source=one.target))]
+        self.end(ended, "removal")
+        self.doubt(unsure)
+        if ended or unsure:
+            self.end_with_targets()
+
+    def doubt_marks(self, domain=None):
+        self.doubt([mark for one in self.accounts if domain in (None, domain_of(one.name)) for mark in one.marks])
+
     def add(self, kind, source, target, author="site", is_sure=True):
         if kind in (*RULES, "redirect") and is_sure:
             self.end(self.find(kind, source=source), "replacement")
@@ -281,13 +305,14 @@ class Model:
             self.end(self.find(source=name) + self.find("alias", "share", "journal", target=name), reason)
             self.removed.add(name)
         self.doubt([one for one in leading if not one.ended and (reason != "lockdown" or one.kind in ACCESS)])
-        self.doubt(self.find(*ACCESS, source=name))
+        self.doubt(self.find(*ACCESS, source=name) + account.marks)
         self.user_suspend(account)
         account.state = {"leave": "closed", "removal": "removed"}.get(reason, account.state)
 
     def user_rename(self, account, name, with_domain=False):
         for edge in self.find("redirect", source=account.name) + self.find("redirect", target=account.name):
             edge.since = edge.since if self.is_stale(edge) else self.tick()  # the tenure of the new domain does not concern it
+        self.doubt([one for one in account.marks if one.is_of_address])
         old, account.name = account.name, name
         account.names[old] = with_domain
         self.end(self.find("alias", source=name), "replacement")
@@ -324,6 +349,7 @@ class Model:
         self.end([one for one in self.find() if domain_of(one.source) == name], "removal")
         for account in self.users(name):
             self.shut_out(account, "removal")
+        self.end([one for one in self.find(*MAPPINGS, "forward") if domain_of(one.target) == name], "removal")
         self.doubt([one for one in self.find() if domain_of(one.target) == name])
         for rights in self.all_rights():
             rights.is_sure &= not (name in rights.named and any(name == new for _, new, _ in self.renames))  # they may name only the last
@@ -355,6 +381,7 @@ class Model:
         self.doubt([one for one in links if not one.ended and one.kind not in (*MAPPINGS, "forward")])
         if is_leaving or (is_joining and domain.had_addresses):
             self.begin_tenure(name)
+            self.doubt_marks(name)
             self.end([one for one in self.links if domain_of(one.account.name) == name and not one.ended], "tenure")
             self.doubt([one for one in self.find(*RULES, source=name) if one.author != "site"])
             redirects = [one for one in self.find("redirect") if one.account]
@@ -439,6 +466,7 @@ class Model:
         """Returns the model of an empty site to which this one's dump is applied."""
         other = self.snapshot()
         other.tokens, other.links, other.accounts = {}, [], other.users()
+        other.doubt_marks()
         other.edges = [one for one in other.find() if one.kind not in ("share", "redirect") and one.author != "user"]
         for account in other.accounts:
             account.rights, account.secrets, account.sessions, account.names = None, {}, {}, dict.fromkeys(account.names, False)

@@ -60,9 +60,25 @@ class ProbedSite(Site):
         for account in self.model.accounts:
             self.probe_logins(account)
             self.probe_console(account)
+        for account in self.model.users():
+            self.probe_marks(account)
         for number, link in enumerate(self.model.links):
             reason = self.model.objection(link)
             self.compare(f"link-{reason}", f"link {number} for account {link.account.id}", self.works(link), link.is_sure, not reason)
+
+    def probe_marks(self, account):
+        """Looks at an account only if a name of it has changed, or has been another's."""
+        others = [one for one in self.model.accounts if one is not account and account.name in (one.name, *one.names)]
+        if not others and not account.names:
+            return
+        shown = self.server.cli("--json", "user", "show", account.name, check=False).stdout.decode()
+        for path in ("/users/{}/mailboxes", "/sieve/{}/scripts", "/vacation/{}"):
+            shown += self.host.send("GET", path.format(account.name))[1]
+        for owner in self.model.accounts:
+            for mark in owner.marks:
+                may = owner is account or mark.is_applied or (mark.is_of_address and owner.state != "removed")
+                self.compare("record", f"{mark.text} of account {owner.id} for {account.name}", mark.text in shown,
+                             owner is account and mark.is_sure, may)
 
     # ---- Credentials ----
 

@@ -9,7 +9,7 @@ import random
 import re
 import time
 
-from changes_model import ACCESS, ALL, MAPPINGS, RULES, Account, Rights, domain_of
+from changes_model import ACCESS, ALL, MAPPINGS, RULES, Account, Mark, Rights, domain_of
 from changes_site import ProbedSite
 
 from support.process import until
@@ -35,12 +35,20 @@ SEQUELS = {"admin_add": {"invite": 1}, "invite": {"admin_add": 2, "lockdown": 1,
            "domain_set": {"domain_set": 1, "restore": 1, "release": 1, "apply": 1}, "leave": {"apply": 1, "resume": 1},
            "user_remove": {"apply": 1, "restore": 1, "user_add": 1}, "hold": {"lift_hold": 1},
            "journal": {"journal": 2, "apply_elsewhere": 1}}
+# The commands that give a user a record of each further kind.
+MARKS = ("user set {user} --display-name {mark}", "user set {user} --oidc-subject {mark}", "quota set {user} --messages {mark}",
+         "user set {user} --networks 127.0.0.0/8,{mark}", "vacation set {user} --subject {mark} --from 2099-01-01",
+         "sender block {mark}.example --user {user}", "retention set {user} 900 --mailbox {mark} --yes",
+         "forwarding allow {mark}.example --user {user}", "policy set {user} limit-per-day {mark}", "token create t{mark} --user {user}",
+         "mailbox create {user} {mark}", "sieve put {user} {mark}", "route add {subaddress} smtp:route.example:25",
+         "alias add {subaddress} /dev/null")
 
 
 class Steps:
     def __init__(self, site, seed, log):
         self.site, self.model, self.report, self.log = site, site.model, site.report, log
         self.random, self.numbers = random.Random(seed), itertools.count()
+        self.marking = random.Random(seed)
         self.recent = []  # the users and domains of the latest steps
         self.backups, self.dumps, self.quarantined, self.held, self.moves = [], [], [], [], []
         self.has_scheduled, self.latest = False, None
@@ -65,6 +73,7 @@ class Steps:
             [name] = self.random.choices(list(drawn), list(drawn.values()))
             with contextlib.suppress(NoChoice):
                 getattr(self, name)()
+                self.model.end_with_targets()
                 self.latest = name
                 return
 
@@ -184,6 +193,14 @@ class Steps:
         name, password = self.free_name(domain or self.domain()), self.password()
         if self.cli(f"user add {name} --password-stdin", password):
             self.model.user_add(name, password)
+            self.mark(self.model.user(name))
+
+    def mark(self, account):
+        for command in self.marking.sample(MARKS, 5):
+            number = next(self.numbers)
+            text = f"fd77:{number + 1}::/32" if "--networks" in command else f"7777{number:04}"
+            if self.cli(command.format(user=account.name, mark=text, subaddress=account.name.replace("@", f"+{text}@")), "keep;"):
+                account.marks.append(Mark(text, is_of_address="subaddress" in command))
 
     def shut_out(self, command, reason):
         account = self.user("active", "suspended", "closed")
@@ -416,6 +433,7 @@ class Steps:
         answer = self.cli(f"restore {path} " + (f"--user {user}" if user else f"--domain {domain}") + " --force" * is_forced, despite=[65])
         if not answer:
             return
+        model.doubt_marks()
         if was_missing := answer.get("domain_was_missing"):
             model.domain_add(domain)
             model.domains[domain].birth, model.domains[domain].is_suspended = backup.domains[domain].birth, backup.is_suspended(domain)
@@ -452,6 +470,10 @@ class Steps:
         self.log += [f"    line {one.get('line')}: {one['message']}" for one in answer.get("warnings", []) + answer.get("errors", [])]
         for change in answer.get("changes", []):
             self.log.append(f"    line {change['line']}: {change['command']}")
+            if marks := [mark for one in self.model.accounts for mark in one.marks if mark.text in change["command"]]:
+                marks[0].is_applied = True
+                self.model.doubt_marks()  # it may have replaced another
+                continue
             kind, reason = self.record(change["operation"], change["arguments"], dumped)
             pairs = [(dumped.user(one), self.model.user(one)) for one in change["arguments"].values() if isinstance(one, str)]
             has_left = reason == "leave" and any(now and now.state == "closed" for _, now in pairs)
