@@ -40,6 +40,15 @@ struct ph_state_change ph_epoch_next(struct ph_account_states *states, struct ph
                                     text_of(now_us > last ? now_us : last + 1, arena)};
 }
 
+int ph_epoch_restore(struct ph_account_states *states, struct ph_id user, uint64_t epoch,
+                     struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    return epoch > ph_epoch_of(states, user)
+               ? ph_account_state_set(states, PH_ACCOUNT_EPOCH, user.text, text_of(epoch, &arena), err)
+               : PH_OK;
+}
+
 /* ---- Approvals ---- */
 
 static struct ph_bytes subject_of(struct ph_id user, struct ph_arena *arena)

@@ -19,6 +19,9 @@ uint64_t ph_epoch_of(struct ph_account_states *states, struct ph_id user);
 /* Returns the change that starts a new epoch, for ph_account_states_set. Its texts are in ARENA or borrowed from USER. */
 struct ph_state_change ph_epoch_next(struct ph_account_states *states, struct ph_id user,
                                      struct ph_arena *arena);
+/* Gives USER the EPOCH of a backup, unless they have a later one. */
+int ph_epoch_restore(struct ph_account_states *states, struct ph_id user, uint64_t epoch,
+                     struct ph_error *err) PH_MUST_USE;
 
 bool ph_epoch_allows(struct ph_account_states *states, struct ph_id user, int kind, struct ph_bytes item);
 int ph_epoch_approve(struct ph_account_states *states, struct ph_id user, int kind, struct ph_bytes item,

@@ -85,7 +85,7 @@ enum ph_access_effect {
 
 struct ph_record_access {
     unsigned effect;
-    const char *noun;         /* in the output of a restore */
+    const char *noun;         /* in the output of a restore; NULL: it is not reported */
     const char *only_key;     /* of a rule: only those with this second field are compared; NULL: all */
     const char *granting_key; /* of such a rule: one more second field, with which its value gets mail */
     const char *ignored_keys; /* of a partition: the prefix of the keys that change with every use */

@@ -64,7 +64,7 @@ int ph_page_begin_session(const struct ph_page_call *call, struct ph_id user, st
     call->session->user = user;
     PH_TRY(check_writable(call));
     PH_TRY(check_access(call, user));
-    PH_TRY(ph_password_stamp_get(call->admin->db, user, &call->session->stamp, call->err));
+    PH_TRY(ph_password_stamp_get(call->admin->accounts, user, &call->session->stamp, call->err));
     return store_session(call, via);
 }
 
@@ -72,9 +72,10 @@ int ph_page_authenticate(const struct ph_page_call *call, struct ph_bytes token)
 {
     const struct ph_admin *admin = call->admin;
     struct ph_web_session *session = call->session;
-    int result = ph_web_token_page(token) == call->page
-                     ? ph_web_session_find(admin->db, admin->clock, token, call->arena, session, call->err)
-                     : ph_fail(call->err, PH_EDENIED, "the session is of another page");
+    int result =
+        ph_web_token_page(token) == call->page
+            ? ph_web_session_find(admin->accounts, admin->clock, token, call->arena, session, call->err)
+            : ph_fail(call->err, PH_EDENIED, "the session is of another page");
     result = result == PH_OK ? ph_auth_check_account(admin->auth, session->user, call->err) : result;
     result = result == PH_OK ? check_access(call, session->user) : result;
     /* A server that did not know of the second factor may have begun the session. */
@@ -191,7 +192,7 @@ static struct ph_password_stamp guess_stamp(const struct ph_page_call *call, str
     }
     const bool is_known =
         ph_user_canonical(accounts, name, call->arena, &name, &ignored) == PH_OK &&
-        ph_password_stamp_get(call->admin->db, ph_user_id(accounts, name), &stamp, &ignored) == PH_OK;
+        ph_password_stamp_get(call->admin->accounts, ph_user_id(accounts, name), &stamp, &ignored) == PH_OK;
     return is_known ? stamp : (struct ph_password_stamp){0};
 }
 
@@ -212,7 +213,7 @@ int ph_page_sign_in(const struct ph_page_call *call)
     const struct ph_bytes via = attempt.has_used_code ? PH_BYTES(PH_WEB_VIA_CODE) : PH_BYTES("");
     session->user = attempt.user;
     result = result == PH_OK
-                 ? ph_password_stamp_get(call->admin->db, session->user, &session->stamp, call->err)
+                 ? ph_password_stamp_get(call->admin->accounts, session->user, &session->stamp, call->err)
                  : result;
     /* The login may have upgraded the hash. But if the password was changed meanwhile, the old one must not get a
      * session with the new stamp. */

@@ -11,6 +11,7 @@
 
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
+#include "auth/credential/valid_after.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/james_password.h"
 #include "auth/password/user_password.h"
@@ -345,6 +346,9 @@ int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_id user
     ph_arena_init(&arena, 0);
     uint64_t seen_us = ph_real_us(auth->options.clock);
     int result = read_row(auth, user, &arena, &row, err);
+    if (result == PH_OK && ph_valid_after_holds(auth->options.accounts, &row)) {
+        result = ph_fail(err, PH_ENOTFOUND, "the account needs a new password after its lockdown");
+    }
     if (result == PH_OK) {
         result = verify_row(auth, &row, user, password, err);
         if (result == PH_OK && password->prepared.len > 0) {
@@ -399,8 +403,9 @@ int ph_auth_scram_keys(struct ph_auth *auth, const char *protocol, struct ph_id 
     ph_arena_init(&arena, 0);
     nobody_keys(auth, user, out_keys);
     int result = read_row(auth, user, &arena, &row, err);
-    *out_is_known = result == PH_OK && take_keys(&row, out_keys);
-    if (result == PH_OK && !*out_is_known) {
+    const bool is_usable = result == PH_OK && !ph_valid_after_holds(auth->options.accounts, &row);
+    *out_is_known = is_usable && take_keys(&row, out_keys);
+    if (is_usable && !*out_is_known) {
         struct ph_error reason = {0};
         ph_fail(&reason, PH_ENOTFOUND, "no SCRAM keys: the password was not set through Posthouse");
         log_refusal(auth, protocol, user, &reason);

@@ -24,6 +24,7 @@
 #include "account/account_state.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
+#include "account/epoch.h"
 #include "account/last_login.h"
 #include "account/old_names.h"
 #include "account/set_up.h"
@@ -32,6 +33,7 @@
 #include "auth/auth-private.h"
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/second_factor.h"
+#include "auth/credential/valid_after.h"
 #include "auth/credential/web_sessions.h"
 #include "auth/delegated.h"
 #include "auth/password/james_password.h"
@@ -182,6 +184,9 @@ enum ph_login_code ph_login_code(const struct ph_login *login)
 
 static const char *password_refusal(const struct ph_login *login)
 {
+    if (ph_valid_after_bars(login->auth->options.accounts, login->entry.id)) {
+        return "the directory entry is locked down";
+    }
     return login->is_name
                ? ph_second_factor_refusal(login->auth->options.accounts, login->user, login->protocol)
                : NULL;
@@ -565,6 +570,8 @@ static void check_password(struct ph_login *login, struct ph_bytes user, struct 
         ph_credential_hash(login->auth->credentials, login->user, ph_buf_view(&login->password),
                            &login->credential);
         ph_credential_bind(&login->credential, login->entry.id);
+        const uint64_t epoch = ph_epoch_of(ph_accounts_states(login->auth->options.accounts), login->user);
+        ph_credential_bind(&login->credential, ph_bytes_of(&epoch, epoch == 0 ? 0 : sizeof epoch));
         login->refusal = password_refusal(login);
         /* The web pages can change credentials, so they must not accept a password that another node has replaced. */
         if (login->refusal == NULL && !ph_is_web_protocol(login->protocol) &&

@@ -127,8 +127,8 @@ static void credentials_follow_the_account_and_not_its_address(void **state)
     struct ph_bytes name;
     const struct ph_app_password_options phone = {ALICE, PH_BYTES("phone")};
     const struct ph_token_options script = {.name = PH_BYTES("script"), .user = ALICE};
-    assert_int_equal(ph_app_password_create(t.store.db, &t.clock_now, &phone, password, err), PH_OK);
-    assert_int_equal(ph_token_create(t.store.db, &t.clock_now, &script, token, err), PH_OK);
+    assert_int_equal(ph_app_password_create(t.accounts, &t.clock_now, &phone, password, err), PH_OK);
+    assert_int_equal(ph_token_create(t.accounts, &t.clock_now, &script, token, err), PH_OK);
     assert_int_equal(ph_role_parse(PH_BYTES("auditor"), &role, err), PH_OK);
     assert_int_equal(ph_role_set(t.accounts, ALICE, &role, err), PH_OK);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_OK);

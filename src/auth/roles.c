@@ -3,6 +3,7 @@
 #include "auth/roles.h"
 
 #include "account/customers.h"
+#include "account/epoch.h"
 #include "account/ids.h"
 #include "auth/credential/tokens.h"
 #include "auth/support.h"
@@ -39,6 +40,14 @@ static bool parse_value(struct ph_bytes value, struct ph_role *out_role)
     return true;
 }
 
+static bool is_in_effect(struct ph_account_states *states, struct ph_id user)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_bytes value = PH_BYTES("");
+    (void)ph_account_state_get(states, PH_RULE_ADMINISTRATOR, user.text, &arena, &value);
+    return ph_id_is_current(states, user) && ph_epoch_allows(states, user, PH_RULE_ADMINISTRATOR, value);
+}
+
 bool ph_role_get(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
                  struct ph_role *out_role)
 {
@@ -46,7 +55,7 @@ bool ph_role_get(struct ph_accounts *accounts, struct ph_id user, struct ph_aren
     struct ph_bytes value = {0};
     const bool has_role = ph_account_state_is_used(states, PH_RULE_ADMINISTRATOR) &&
                           ph_account_state_get(states, PH_RULE_ADMINISTRATOR, user.text, arena, &value) &&
-                          parse_value(value, out_role) && ph_id_is_current(states, user);
+                          parse_value(value, out_role) && is_in_effect(states, user);
     if (has_role) {
         out_role->grant.domains = ph_customer_domains(accounts, out_role->grant.domains, arena);
     }
@@ -70,6 +79,8 @@ int ph_role_set(struct ph_accounts *accounts, struct ph_id user, const struct ph
     struct ph_role next = role != NULL ? *role : (struct ph_role){0};
     next.grant.domains = ph_customer_domains(accounts, next.grant.domains, &arena);
     PH_TRY(ph_support_keep_covered(accounts, user, role != NULL ? &next : NULL, err));
+    PH_TRY(role != NULL ? ph_epoch_approve(states, user, PH_RULE_ADMINISTRATOR, ph_buf_view(&value), err)
+                        : PH_OK);
     return ph_account_state_set(states, PH_RULE_ADMINISTRATOR, user.text, ph_buf_view(&value), err);
 }
 
@@ -96,7 +107,7 @@ struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_a
     while (listing.first != NULL) {
         struct ph_administrator *one = listing.first;
         listing.first = one->next;
-        if (ph_id_is_current(states, one->user)) {
+        if (is_in_effect(states, one->user)) {
             one->address = ph_id_address(states, one->user);
             struct ph_administrator **place = &sorted;
             one->role.grant.domains = ph_customer_domains(accounts, one->role.grant.domains, arena);

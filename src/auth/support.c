@@ -2,11 +2,13 @@
 /* The name of the state PH_RULE_SUPPORT is "USER-ID\tADMINISTRATOR-ID", and its value is "MILLISECONDS REASON". */
 #include "auth/support.h"
 
+#include "account/epoch.h"
 #include "auth/roles.h"
 #include "base/local.h"
 
 struct row {
     struct ph_bytes name;
+    struct ph_bytes value;
     struct ph_id user;
     struct ph_id administrator;
     uint64_t until_ms; /* 0 if the value is malformed */
@@ -27,6 +29,7 @@ static void add_row(struct ph_bytes name, struct ph_bytes value, void *ctx)
     const size_t space = ph_bytes_find(value, ' ');
     name = ph_arena_bytes(reading->arena, name);
     *row = (struct row){.name = name,
+                        .value = ph_arena_bytes(reading->arena, value),
                         .user = ph_id_stored(ph_bytes_first(name, tab)),
                         .administrator = ph_id_stored(ph_bytes_from(name, tab + 1)),
                         .reason = ph_arena_bytes(reading->arena, ph_bytes_from(value, space + 1)),
@@ -51,12 +54,17 @@ static bool has_expired(const struct ph_account_states *states, const struct row
     return row->until_ms <= ph_account_states_now_us(states) / 1000;
 }
 
-/* Returns NULL unless there is a grant that has not expired. */
+static bool has_ended(struct ph_account_states *states, const struct row *row)
+{
+    return has_expired(states, row) || !ph_epoch_allows(states, row->user, PH_RULE_SUPPORT, row->value);
+}
+
+/* Returns NULL unless there is a grant that has not ended. */
 static const struct row *find(struct ph_account_states *states, struct ph_id user, struct ph_id administrator,
                               struct ph_arena *arena)
 {
     const struct row *row = rows_of(states, user, arena);
-    while (row != NULL && (!ph_id_eq(row->administrator, administrator) || has_expired(states, row))) {
+    while (row != NULL && (!ph_id_eq(row->administrator, administrator) || has_ended(states, row))) {
         row = row->next;
     }
     return row;
@@ -64,7 +72,8 @@ static const struct row *find(struct ph_account_states *states, struct ph_id use
 
 static int drop(struct ph_account_states *states, const struct row *row, struct ph_error *err)
 {
-    return ph_account_state_set(states, PH_RULE_SUPPORT, row->name, PH_BYTES(""), err);
+    PH_TRY(ph_account_state_set(states, PH_RULE_SUPPORT, row->name, PH_BYTES(""), err));
+    return ph_epoch_withdraw(states, row->user, PH_RULE_SUPPORT, row->value, err);
 }
 
 static const char *shown(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena)
@@ -109,7 +118,7 @@ struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph
     for (const struct row *row = rows_of(states, user, arena); row != NULL; row = row->next) {
         struct ph_support_grant *grant = ph_arena_alloc(arena, sizeof *grant);
         *grant = (struct ph_support_grant){row->user, row->administrator, row->until_ms, row->reason};
-        if (has_expired(states, row) || !ph_id_is_current(states, row->user) ||
+        if (has_ended(states, row) || !ph_id_is_current(states, row->user) ||
             !ph_id_is_current(states, row->administrator)) {
             continue;
         }
@@ -142,6 +151,7 @@ int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *
                                        ph_arena_strdup(&arena, grant->administrator.text));
     const char *value = ph_arena_printf(&arena, "%llu %s", (unsigned long long)grant->until_ms,
                                         ph_arena_strdup(&arena, grant->reason));
+    PH_TRY(ph_epoch_approve(states, grant->user, PH_RULE_SUPPORT, ph_bytes_str(value), err));
     return ph_account_state_set(states, PH_RULE_SUPPORT, ph_bytes_str(name), ph_bytes_str(value), err);
 }
 

@@ -125,6 +125,9 @@ static int provide_account(const struct ph_directory_lookup *lookup, const struc
     PH_TRY(hooks->prepare_name(hooks->ctx, user->address, lookup->err));
     const struct ph_user_row row = {
         .id = ph_user_id(accounts, user->address), .password = user->id, .alg = PH_DIRECTORY_ALG};
+    if (ph_account_state_get(accounts->states, PH_ACCOUNT_BARRED, user->id, NULL, NULL)) {
+        PH_TRY(ph_user_set_suspended(accounts, row.id, true, lookup->err));
+    }
     PH_TRY(ph_user_add_row(accounts, &row, lookup->err));
     log_change(lookup, "created", user->address, PH_BYTES(""), user->id);
     return PH_OK;

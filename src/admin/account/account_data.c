@@ -219,10 +219,12 @@ int ph_account_clear(const struct ph_account_job *job, enum ph_account_event eve
 {
     struct ph_kind_run run = run_of(job, event);
     struct ph_kind_steps steps;
+    /* The lists leave out what the new epoch has ended, so they come first. A failure of theirs does not prevent it. */
+    const int listed = list_members(&run, out);
     if (event == PH_ACCOUNT_LOCKDOWN && !job->is_dry_run) {
         PH_TRY(ph_valid_after_set_now(job->admin->accounts, job->user, job->err));
     }
-    PH_TRY(list_members(&run, out));
+    PH_TRY(listed);
     for (size_t at = 0; !job->is_dry_run && select_next(&run, &at, &steps);) {
         PH_TRY(run_step(&run, steps.remove));
     }
@@ -256,6 +258,7 @@ static int remove_account(const struct ph_account_job *job, json_t *out, bool is
     PH_TRY(result == PH_ENOTFOUND && is_repeat ? PH_OK : result);
     PH_TRY(ph_access_end_sessions(job->admin->auth, job->user, PH_SESSIONS_ALL, job->err));
     PH_TRY(is_reused ? ph_account_clear_kind(job, PH_ACCOUNT_VALID_AFTER) : PH_OK);
+    PH_TRY(is_reused ? ph_account_clear_kind(job, PH_ACCOUNT_EPOCH) : PH_OK);
     PH_TRY(ph_account_clear(job, PH_ACCOUNT_PURGE, NULL));
     ph_mailboxes_forget_user(job->admin->mailboxes, job->user);
     return PH_OK;

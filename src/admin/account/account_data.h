@@ -43,7 +43,7 @@ int ph_account_show_kind(const struct ph_account_job *job, int kind, json_t **ou
 int ph_account_restore_settings(const struct ph_account_job *job, const json_t *shown,
                                 json_t *out_skipped) PH_MUST_USE;
 /* Removes the kinds that end with EVENT. OUT, unless it is NULL, gets those that are lists and were not empty.
- * A lockdown also invalidates the credentials that it cannot remove (auth/credential/valid_after.h). */
+ * A lockdown first starts an epoch (auth/credential/valid_after.h), so its removals only tidy up. */
 int ph_account_clear(const struct ph_account_job *job, enum ph_account_event event, json_t *out) PH_MUST_USE;
 /* Removes one KIND, as a lockdown would. */
 int ph_account_clear_kind(const struct ph_account_job *job, int kind) PH_MUST_USE;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that concern logins and addresses. */
 #include "account/authors.h"
+#include "account/epoch.h"
 #include "account/last_login.h"
 #include "account/subject.h"
 #include "account/user_name.h"
@@ -106,6 +107,12 @@ static int restore_valid_after(struct ph_kind_run *run, const json_t *value)
     PH_TRY(ph_time_parse(run->member.name, ph_arena_strdup(run->arena, ph_kind_text(value)),
                          run->admin->clock, false, &after_us, run->err));
     return ph_valid_after_restore(run->admin->accounts, run->user, after_us / 1000000, run->err);
+}
+
+static int remove_approvals(struct ph_kind_run *run)
+{
+    return ph_epoch_forget(ph_accounts_states(run->admin->accounts), run->user,
+                           run->event != PH_ACCOUNT_LOCKDOWN, run->err);
 }
 
 static int list_last_login(struct ph_kind_run *run)
@@ -378,6 +385,7 @@ const struct ph_kind_steps ph_login_steps[] = {
     {PH_ACCOUNT_LIMITS, list_limits, .restore = restore_limits},
     {PH_RECORD_OIDC_SUBJECT, list_subject, remove_subject, .restore = restore_subject},
     {PH_ACCOUNT_VALID_AFTER, list_valid_after, .restore = restore_valid_after},
+    {PH_ACCOUNT_APPROVED, .remove = remove_approvals},
     {PH_RULE_ADMINISTRATOR, list_role, remove_role},
     {PH_ACCOUNT_SECOND_FACTOR, list_second_factor, remove_second_factor, .restore = restore_second_factor},
     {PH_RECORD_LAST_LOGIN, list_last_login, remove_last_login},

@@ -5,9 +5,11 @@
 
 #include <openssl/rand.h>
 
+#include "account/epoch.h"
 #include "admin/account/account_data.h"
 #include "admin/account/account_import.h"
 #include "admin/account/user_record.h"
+#include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
 #include "migrate/import_wire.h"
@@ -67,6 +69,9 @@ int ph_account_restore_login(const struct ph_account_restore *restore, const str
     if (result == PH_OK) {
         json_t *arguments = json_pack("{s:s, s:b, s:s, s:O}", "user", restore->user, "dry_run",
                                       restore->is_dry, "key", key, "settings", settings);
+        const uint64_t epoch = ph_epoch_of(ph_accounts_states(backup->accounts), row->id);
+        json_object_update_new(arguments, json_pack("{s:I, s:b}", "epoch", (json_int_t)epoch, "is_held",
+                                                    ph_valid_after_holds(backup->accounts, row)));
         result =
             restore->live.ask(restore->live.ctx, "import user", arguments, &content, NULL, out_answer, err);
     }

@@ -9,12 +9,12 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
+#include "account/epoch.h"
 #include "account/ids.h"
 #include "account/records.h"
 #include "admin/core/operations-private.h"
 #include "admin/core/rights.h"
 #include "auth/credential/tokens.h"
-#include "auth/credential/valid_after.h"
 #include "auth/roles.h"
 #include "base/local.h"
 
@@ -55,6 +55,13 @@ uint64_t ph_link_terms(struct ph_accounts *accounts, struct ph_id user)
     return XXH3_64bits(text, strlen(text));
 }
 
+/* A lockdown of the administrator who made the link changes these terms too. MAKER is not set for other makers. */
+static uint64_t terms_of(struct ph_accounts *accounts, struct ph_id user, struct ph_id maker)
+{
+    return ph_link_terms(accounts, user) ^
+           (ph_id_is_set(maker) ? ph_epoch_of(ph_accounts_states(accounts), maker) : 0);
+}
+
 static uint64_t digest_of(const struct ph_password_stamp *stamp)
 {
     return XXH3_64bits(stamp->hash, sizeof stamp->hash);
@@ -69,16 +76,17 @@ int ph_link_make(const struct ph_account_job *job, const struct ph_admin_request
     struct ph_account_states *states = ph_accounts_states(admin->accounts);
     struct ph_web_session session = {.user = job->user, .page = PH_WEB_INVITATION, .via = PH_BYTES("link")};
     const char *maker = request->actor == NULL ? "local" : request->actor;
+    struct ph_id id = PH_NO_ID;
     if (ph_bytes_starts(ph_bytes_str(maker), ADMINISTRATOR)) {
-        const struct ph_id id = ph_id_of(states, ph_bytes_str(maker + ADMINISTRATOR.len));
+        id = ph_id_of(states, ph_bytes_str(maker + ADMINISTRATOR.len));
         maker = ph_arena_printf(job->arena, "admin:%s", text_of(job, id.text));
     }
-    PH_TRY(ph_password_stamp_get(admin->db, job->user, &session.stamp, job->err));
+    PH_TRY(ph_password_stamp_get(admin->accounts, job->user, &session.stamp, job->err));
     PH_TRY(ph_web_session_begin(admin->db, admin->clock, &session, seconds, job->arena, job->err));
     const char *value =
         ph_arena_printf(job->arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %s",
                         now_ms(job) + (seconds * UINT64_C(1000)), now_ms(job), digest_of(&session.stamp),
-                        ph_link_terms(admin->accounts, job->user), maker);
+                        terms_of(admin->accounts, job->user, id), maker);
     *out_token = session.token;
     return ph_account_state_set(states, PH_ACCOUNT_LINK, name_of(job, &session), ph_bytes_str(value),
                                 job->err);
@@ -223,7 +231,7 @@ static int take_token(const struct ph_admin_token_row *row, void *ctx)
     return PH_OK;
 }
 
-/* Sets *OUT_GRANT to what the maker may do now. It has no scopes if the maker is gone, or was locked down after the link was made. */
+/* Sets *OUT_GRANT to what the maker may do now. It has no scopes if the maker is gone or suspended. */
 static int read_grant(const struct ph_account_job *job, const struct record *record,
                       struct ph_grant *out_grant)
 {
@@ -236,9 +244,7 @@ static int read_grant(const struct ph_account_job *job, const struct record *rec
                                          ph_bytes_from(record->maker, TOKEN.len), take_token,
                                          &(struct token_search){job, record->made_ms, out_grant}, job->err);
     }
-    if (!ph_user_is_blocked(accounts, maker) &&
-        ph_valid_after_get(accounts, maker) <= record->made_ms / 1000 &&
-        ph_role_get(accounts, maker, job->arena, &role)) {
+    if (!ph_user_is_blocked(accounts, maker) && ph_role_get(accounts, maker, job->arena, &role)) {
         *out_grant = role.grant;
     }
     return PH_OK;
@@ -269,11 +275,11 @@ int ph_link_check(const struct ph_account_job *job, const struct ph_link *link)
                                            ph_bytes_from(link->name, ph_bytes_find(link->name, '\t') + 1)};
     struct ph_password_stamp stamp;
     if (!ph_id_is_set(link->user) || record.until_ms <= now_ms(job) ||
-        record.terms != ph_link_terms(admin->accounts, link->user) ||
+        record.terms != terms_of(admin->accounts, link->user, administrator_of(&record)) ||
         ph_user_changed_hands_us(admin->accounts, link->user) / 1000 > record.made_ms) {
         return PH_EDENIED;
     }
-    const int result = ph_password_stamp_get(admin->db, link->user, &stamp, job->err);
+    const int result = ph_password_stamp_get(admin->accounts, link->user, &stamp, job->err);
     if (result != PH_OK || digest_of(&stamp) != record.stamp) {
         return result == PH_OK || result == PH_ENOTFOUND ? PH_EDENIED : result;
     }

@@ -43,7 +43,7 @@
     X(INCREMENTAL, "--incremental", 0, NULL, "add a generation to an existing backup")                        \
     X(GENERATION, "--generation", 0, "NAME", "backup generation")                                             \
     X(TO, "--to", 0, "TARGET", "recipient")                                                                   \
-    X(KEEP, "--keep", 0, "NUMBER", "add a generation, then remove all but the newest NUMBER")                 \
+    X(KEEP, "--keep", 0, "VALUE", "add a generation, then keep only this many of the newest")                 \
     X(LIST, "--list", 0, NULL, "list the generations")                                                        \
     X(PRUNE, "--prune", 0, NULL, "with --keep: only remove generations")                                      \
     X(AT, "--at", 0, "TIME", "use the last generation before this time, such as 2026-12-24T12:00:00Z or 2d")  \
@@ -112,7 +112,6 @@
     X(NO_KEY, "--no-key", 0, NULL, "generate no DKIM key, as for a domain whose key you import")              \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(OPEN, "--open", 0, NULL, "open the group to all if no poster remains")                                  \
-    X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
     X(INVITE, "--invite", 0, NULL,                                                                            \
       "print a link with which the user sets the password, as user invite does")                              \
     X(READ_ONLY, "--read-only", 0, NULL, "let the deputy only read")                                          \

@@ -7,6 +7,7 @@
 
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
+#include "account/epoch.h"
 #include "account/holds.h"
 #include "account/listing.h"
 #include "account/records.h"
@@ -19,10 +20,10 @@
 #include "admin/account/user_record.h"
 #include "admin/account/withdrawn.h"
 #include "admin/recovery/person.h"
-#include "auth/access.h"
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
+#include "auth/credential/valid_after.h"
 #include "auth/grant.h"
 #include "auth/password/foreign_hash.h"
 #include "base/json.h"
@@ -33,6 +34,7 @@
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/separator.h"
+#include "mailbox/user/devices.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/admin_token.h"
 #include "store/account/user.h"
@@ -224,6 +226,7 @@ static int add_user(struct reading *r, struct ph_id id)
     const bool has_password =
         row.password.len > 0 && !ph_bytes_starts(row.password, PH_BYTES(PH_FOREIGN_HASH_NONE));
     item->detail = person.entry.len > 0 ? "in the directory" : has_password ? "" : NULL;
+    item->detail = ph_valid_after_holds(r->admin->accounts, &row) ? NULL : item->detail;
     ph_buf_wipe(&record);
     if (person.entry.len == 0) {
         add(r, PH_ACCOUNT_NAME, subject, user)->value = person.name;
@@ -355,9 +358,13 @@ static const char *name_of_term(const struct reading *r, struct ph_bytes term)
     return text_of(r, term);
 }
 
-static bool has_expired(const struct reading *r, struct ph_bytes value)
+static bool has_ended(const struct reading *r, struct ph_bytes subject, struct ph_bytes value)
 {
     uint64_t until_ms = 0;
+    if ((r->kind->id == PH_RULE_SUPPORT || r->kind->id == PH_RULE_ADMINISTRATOR) &&
+        !ph_epoch_allows(r->states, ph_id_stored(subject), r->kind->id, value)) {
+        return true;
+    }
     return r->kind->id == PH_RULE_SUPPORT && ph_bytes_to_u64(ph_bytes_next_word(&value), &until_ms) &&
            until_ms <= ph_real_us(r->admin->clock) / 1000;
 }
@@ -442,7 +449,7 @@ static int list_states(struct reading *r)
         const char *subject = subject_of_term(r, first);
         const char *other = first.len < row->key.len ? subject_of_term(r, second) : NULL;
         const char *name = name_of_term(r, first);
-        if (has_expired(r, row->value)) {
+        if (has_ended(r, first, row->value)) {
             continue;
         }
         struct ph_access_item *item =
@@ -495,6 +502,10 @@ static int add_entry(const struct ph_record_entry *entry, void *ctx)
 {
     struct reading *r = ctx;
     const char *ignored = r->kind->access.ignored_keys;
+    struct ph_bytes device = entry->value;
+    if (r->kind->id == PH_RECORD_PUSH && !ph_device_unwrap(r->admin->mailboxes, r->user, &device)) {
+        return PH_OK;
+    }
     if (ignored == NULL || !ph_bytes_starts(entry->key, ph_bytes_str(ignored))) {
         struct ph_access_item *item = add_own(r, text_of(r, entry->key), address_of(r, r->user));
         item->value = ph_arena_bytes(r->arena, entry->value);
@@ -528,7 +539,7 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
     struct reading *r = ctx;
     const struct ph_id user = ph_id_copy(r->arena, ph_token_user(row->scopes));
     if ((row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) ||
-        (ph_id_is_set(user) && !ph_credential_survives(r->admin->accounts, user, row->created_ms))) {
+        (ph_id_is_set(user) && ph_token_check_owner(r->admin->accounts, row, NULL) != PH_OK)) {
         return PH_OK;
     }
     struct ph_access_item *item = add(r, PH_RECORD_TOKENS, hex_of(r, row->hash), text_of(r, row->name));
@@ -552,6 +563,9 @@ static int list_tokens(struct reading *r)
 static int add_app_password(const struct ph_app_password_row *row, void *ctx)
 {
     struct reading *r = ctx;
+    if (!ph_app_password_is_valid(r->admin->accounts, r->user, row)) {
+        return PH_OK;
+    }
     const char *name = text_of(r, row->name);
     struct ph_access_item *item =
         add_own(r, hex_of(r, row->hash), ph_arena_printf(r->arena, "%s of %s", name, address_of(r, r->user)));

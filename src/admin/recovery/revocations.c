@@ -336,13 +336,26 @@ static bool is_restriction(const struct comparison *c, const struct ph_access_it
            (item->owner == NULL || ph_access_items_find(c->own, item->owner) != NULL);
 }
 
+/* A lockdown and an approval never go back to an earlier one. Their values start with a time. */
+static bool has_changed(const struct ph_access_item *own, const struct ph_access_item *latest)
+{
+    struct ph_bytes values[] = {own->value, latest->value};
+    uint64_t own_time = 0;
+    uint64_t latest_time = 0;
+    if (own->kind->id != PH_ACCOUNT_EPOCH && own->kind->id != PH_ACCOUNT_APPROVED &&
+        own->kind->id != PH_ACCOUNT_VALID_AFTER) {
+        return !ph_bytes_eq(own->value, latest->value);
+    }
+    return ph_bytes_to_u64(ph_bytes_next_word(&values[0]), &own_time) &&
+           ph_bytes_to_u64(ph_bytes_next_word(&values[1]), &latest_time) && latest_time > own_time;
+}
+
 static void compare(struct comparison *c)
 {
     for (size_t i = 0; i < c->own->list.count; i++) {
         const struct ph_access_item *own = &c->own->list.items[i];
         const struct ph_access_item *latest = ph_access_items_find(c->latest, own->id);
-        if (own->effect != 0 &&
-            (latest == NULL ? is_revoked(c, own) : !ph_bytes_eq(own->value, latest->value))) {
+        if (own->effect != 0 && (latest == NULL ? is_revoked(c, own) : has_changed(own, latest))) {
             ph_array_push(&c->differences, (struct difference){own, latest});
         }
     }
@@ -371,7 +384,7 @@ static bool is_closed(const struct comparison *c, const struct difference *d)
                       has(c, c->own, PH_ACCOUNT_CLOSED, subject));
 }
 
-/* Returns the entry of D in FOUND, and adds it if necessary. */
+/* Returns the entry of D in FOUND, and adds it if necessary. Returns NULL for a kind that is not reported. */
 static json_t *describe(const struct comparison *c, const struct difference *d, json_t *found)
 {
     const struct ph_access_item *item = item_of(d);
@@ -379,7 +392,7 @@ static json_t *describe(const struct comparison *c, const struct difference *d, 
     const char *noun = ph_access_of(item->kind)->noun;
     const char *text = d->own == NULL ? "added" : "changed";
     json_t *entry = json_object_get(found, item->id);
-    if (entry != NULL) {
+    if (entry != NULL || noun == NULL) {
         return entry;
     }
     if (kind == PH_ACCOUNT_NAME) {
@@ -649,5 +662,30 @@ int ph_revocations_keep(struct ph_revocations *r, const struct ph_admin *restore
             json_object_del(json_object_iter_value(at), "error");
         }
     }
+    return result;
+}
+
+int ph_revocations_keep_lockdowns(struct ph_revocations *r, const struct ph_admin *restored, json_t *found,
+                                  struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    const struct ph_access_job job = {restored, &arena, err};
+    struct ph_access_items own = {0};
+    struct comparison c = {&own, &r->latest, .arena = &arena};
+    merge(r);
+    int result = ph_access_items_read(&job, NULL, &own);
+    if (result == PH_OK) {
+        compare(&c);
+    }
+    for (size_t i = 0; result == PH_OK && i < c.differences.count; i++) {
+        const struct difference *d = &c.differences.items[i];
+        const int kind = item_of(d)->kind->id;
+        if (kind == PH_ACCOUNT_EPOCH || kind == PH_ACCOUNT_VALID_AFTER || kind == PH_ACCOUNT_BARRED) {
+            result = ph_access_item_put(&job, &own, d->latest);
+            json_object_set_new(describe(&c, d, found), "kept", json_boolean(result == PH_OK));
+        }
+    }
+    ph_array_fini(&c.differences);
+    ph_array_fini(&own.list);
     return result;
 }

@@ -53,6 +53,9 @@ int ph_revocations_rename_domains(struct ph_revocations *revocations, const stru
  * member "error". It deletes no mail, and can be repeated after an interruption. */
 int ph_revocations_keep(struct ph_revocations *revocations, const struct ph_admin *restored, json_t *found,
                         struct ph_error *err) PH_MUST_USE;
+/* Keeps only the lockdowns. What the backup has of such an account then needs a new password or a review (account/epoch.h). */
+int ph_revocations_keep_lockdowns(struct ph_revocations *revocations, const struct ph_admin *restored,
+                                  json_t *found, struct ph_error *err) PH_MUST_USE;
 
 /* Records in RESTORED the access that it has now, and that it comes from the generation of BACKUP_US. */
 int ph_revocations_record(const struct ph_admin *restored, uint64_t backup_us,

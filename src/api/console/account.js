@@ -20,7 +20,7 @@ function credentials(context, account) {
     ...["oidc_subject", "certificate_login", "tokens", "push"].map((key) => row(key, account[key])),
   ]), actions(
     action(context, "user passwd", "Set password", {
-      text: "Their sessions end. App passwords and tokens stay valid.",
+      text: "Their sessions, app passwords and tokens end.",
       fields: [["password", "New password", { type: "password", autocomplete: "new-password" }]],
       run: (values) => ask("PUT", `${path("users", name)}?force`, values),
     }),

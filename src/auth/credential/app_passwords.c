@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A password is 24 characters from an alphabet of 32, in groups of four. 120 random bits need neither a salt nor a slow hash.
- * The fixed form lets a login with an ordinary password skip the table.
+ * The fixed form lets a login with an ordinary password skip the table. The stored hash is followed by the account's epoch as text,
+ * unless that is 0.
  */
 #include "auth/credential/app_passwords.h"
 
 #include <sodium.h>
 
+#include "account/epoch.h"
 #include "auth/access.h"
 #include "base/local.h"
 #include "base/mem.h"
@@ -43,6 +45,27 @@ bool ph_app_password_hash(struct ph_bytes text, uint8_t out_hash[PH_APP_PASSWORD
     }
     ph_wipe(plain, sizeof plain);
     return has_form;
+}
+
+static struct ph_bytes stored_form(const uint8_t hash[PH_APP_PASSWORD_HASH], uint64_t epoch,
+                                   struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(stored, SIZE_MAX);
+    ph_buf_bytes(&stored, ph_bytes_of(hash, PH_APP_PASSWORD_HASH));
+    if (epoch != 0) {
+        ph_buf_printf(&stored, "%llu", (unsigned long long)epoch);
+    }
+    return ph_arena_bytes(arena, ph_buf_view(&stored));
+}
+
+bool ph_app_password_is_valid(struct ph_accounts *accounts, struct ph_id user,
+                              const struct ph_app_password_row *row)
+{
+    uint64_t epoch = 0;
+    return (row->hash.len == PH_APP_PASSWORD_HASH ||
+            ph_bytes_to_u64(ph_bytes_from(row->hash, PH_APP_PASSWORD_HASH), &epoch)) &&
+           epoch == ph_epoch_of(ph_accounts_states(accounts), user) &&
+           ph_credential_survives(accounts, user, row->created_ms);
 }
 
 int ph_app_password_list(struct ph_db *db, struct ph_id user, ph_app_password_each *each, void *ctx,
@@ -155,15 +178,15 @@ static int check_room(struct ph_db *db, const struct ph_app_password_options *op
     return PH_OK;
 }
 
-int ph_app_password_create(struct ph_db *db, const struct ph_clock *clock,
+int ph_app_password_create(struct ph_accounts *accounts, const struct ph_clock *clock,
                            const struct ph_app_password_options *options,
                            char out_text[PH_APP_PASSWORD_TEXT_MAX], struct ph_error *err)
 {
+    struct ph_db *db = ph_accounts_db(accounts);
     uint8_t hash[PH_APP_PASSWORD_HASH] = {0};
     struct ph_app_password_row row = {
         .user = options->user,
         .name = options->name,
-        .hash = ph_bytes_of(hash, sizeof hash),
         .created_ms = (int64_t)(ph_real_us(clock) / 1000),
     };
     PH_LOCAL_ARENA(arena);
@@ -173,6 +196,7 @@ int ph_app_password_create(struct ph_db *db, const struct ph_clock *clock,
     struct ph_plan plan;
     generate(out_text);
     (void)ph_app_password_hash(ph_bytes_str(out_text), hash);
+    row.hash = stored_form(hash, ph_epoch_of(ph_accounts_states(accounts), options->user), &arena);
     ph_plan_init(&plan, &arena);
     ph_store_app_password_put(&plan, &row);
     return ph_db_apply(db, &plan, err);
@@ -224,9 +248,8 @@ static int compare_hash(const struct ph_app_password_row *row, void *ctx)
 {
     struct check *check = ctx;
     const struct ph_app_password_use *use = check->use;
-    if (row->hash.len != PH_APP_PASSWORD_HASH ||
-        sodium_memcmp(row->hash.ptr, use->hash, row->hash.len) != 0 ||
-        !ph_credential_survives(check->accounts, use->user, row->created_ms)) {
+    if (!ph_app_password_is_valid(check->accounts, use->user, row) ||
+        sodium_memcmp(row->hash.ptr, use->hash, PH_APP_PASSWORD_HASH) != 0) {
         return PH_OK;
     }
     if (!ph_bytes_has_word(row->protocols, ph_bytes_str(use->protocol))) {

@@ -29,7 +29,7 @@ struct ph_app_password_options {
 };
 /* Creates a password and writes it to OUT_TEXT; it cannot be read again. The caller checks that the user exists.
  * Returns PH_EINVALID for a bad name or protocol, PH_ECONFLICT if the name is taken, PH_ELIMIT if the user has too many. */
-int ph_app_password_create(struct ph_db *db, const struct ph_clock *clock,
+int ph_app_password_create(struct ph_accounts *accounts, const struct ph_clock *clock,
                            const struct ph_app_password_options *options,
                            char out_text[PH_APP_PASSWORD_TEXT_MAX], struct ph_error *err) PH_MUST_USE;
 /* Returns PH_ENOTFOUND if USER has no app password of that name. */
@@ -38,6 +38,9 @@ int ph_app_password_revoke(struct ph_accounts *accounts, struct ph_id user, stru
 /* Lists by name. A keyspace without the table has none. */
 int ph_app_password_list(struct ph_db *db, struct ph_id user, ph_app_password_each *each, void *ctx,
                          struct ph_error *err) PH_MUST_USE;
+/* Reports whether ROW was made for the present account USER, and since its last lockdown. Does not block. */
+bool ph_app_password_is_valid(struct ph_accounts *accounts, struct ph_id user,
+                              const struct ph_app_password_row *row);
 /* Adds the removal of all app passwords of USER to PLAN. */
 int ph_app_password_forget_user(struct ph_db *db, struct ph_id user, struct ph_plan *plan,
                                 struct ph_error *err) PH_MUST_USE;

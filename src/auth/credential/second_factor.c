@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "account/account_state.h"
+#include "account/epoch.h"
 #include "account/records.h"
 #include "auth/access.h"
 #include "auth/auth-private.h"
@@ -19,7 +20,7 @@
 
 #define SECRET_NOTE "secret"
 #define USE_NOTE "use"             /* the members of struct use, separated by spaces */
-#define RECOVERY_NOTES "recovery/" /* and the hash of a code */
+#define RECOVERY_NOTES "recovery/" /* and the hash of a code; see code_mark for the value */
 
 enum {
     RECOVERY_CHARS = 16, /* 80 bits, which need no slow hash */
@@ -73,7 +74,8 @@ struct job {
     struct ph_arena arena;
     struct ph_plan plan;
     struct ph_id user;
-    unsigned count; /* of the notes that were listed */
+    unsigned count;       /* of the notes that were listed */
+    unsigned valid_codes; /* among them */
     struct ph_error *err;
 };
 
@@ -101,10 +103,18 @@ static void plan_note(struct job *job, const char *name, struct ph_bytes value)
     ph_record_set(&job->plan, PH_RECORD_FACTOR_SECRETS, job->user, ph_bytes_str(name), value);
 }
 
+/* Returns the value of the recovery codes that work in the user's epoch. */
+static struct ph_bytes code_mark(struct job *job)
+{
+    const uint64_t epoch = ph_epoch_of(ph_accounts_states(job->accounts), job->user);
+    return ph_bytes_str(ph_arena_printf(&job->arena, "%llu", (unsigned long long)epoch + 1));
+}
+
 static int plan_removal(const struct ph_record_entry *row, void *ctx)
 {
     struct job *job = ctx;
     job->count++;
+    job->valid_codes += ph_bytes_eq(row->value, code_mark(job)) ? 1 : 0;
     plan_note(job, ph_arena_strdup(&job->arena, row->key), PH_BYTES(""));
     return 0;
 }
@@ -189,7 +199,7 @@ static int plan_recovery_codes(struct job *job, struct ph_recovery_codes *out_co
         ph_totp_random(raw, RECOVERY_CHARS);
         (void)snprintf(out_codes->text[i], PH_RECOVERY_CODE_BYTES, "%.4s-%.4s-%.4s-%.4s", raw, raw + 4,
                        raw + 8, raw + 12);
-        plan_note(job, recovery_note(job, ph_bytes_str(raw)), PH_BYTES("1"));
+        plan_note(job, recovery_note(job, ph_bytes_str(raw)), code_mark(job));
     }
     ph_wipe(raw, sizeof raw);
     return list_notes(job, RECOVERY_NOTES);
@@ -228,7 +238,8 @@ int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_id user, stru
     }
     plan_note(&job, SECRET_NOTE, secret);
     plan_use(&job, (struct use){.step = step});
-    int result = plan_recovery_codes(&job, out_codes);
+    int result = ph_epoch_approve(ph_accounts_states(accounts), user, PH_ACCOUNT_SECOND_FACTOR, secret, err);
+    result = result == PH_OK ? plan_recovery_codes(&job, out_codes) : result;
     result = result == PH_OK ? apply(&job) : result;
     return end(&job, result == PH_OK ? set_state(&job, PH_SECOND_FACTOR_TOTP) : result);
 }
@@ -248,7 +259,7 @@ int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_id user, uns
     struct job job;
     begin(&job, accounts, user, err);
     const int result = list_notes(&job, RECOVERY_NOTES);
-    *out_count = job.count;
+    *out_count = job.valid_codes;
     return end(&job, result);
 }
 
@@ -260,6 +271,28 @@ static int get_note(struct job *job, const char *name, struct ph_bytes *out_valu
                          ph_bytes_str(name), &job->arena, out_value, job->err);
 }
 
+static bool is_held(const struct job *job, struct ph_bytes secret)
+{
+    return secret.len > 0 &&
+           !ph_epoch_allows(ph_accounts_states(job->accounts), job->user, PH_ACCOUNT_SECOND_FACTOR, secret);
+}
+
+int ph_second_factor_review(struct ph_accounts *accounts, struct ph_id user, bool keeps, bool *out_was_held,
+                            struct ph_error *err)
+{
+    struct job job;
+    struct ph_bytes secret = {0};
+    begin(&job, accounts, user, err);
+    int result = ph_second_factor_of(accounts, user) == PH_SECOND_FACTOR_TOTP
+                     ? get_note(&job, SECRET_NOTE, &secret)
+                     : PH_OK;
+    *out_was_held = result == PH_OK && is_held(&job, secret);
+    if (*out_was_held && keeps) {
+        result = ph_epoch_approve(ph_accounts_states(accounts), user, PH_ACCOUNT_SECOND_FACTOR, secret, err);
+    }
+    return end(&job, result);
+}
+
 /* These two plan what is to be recorded, and return the verdict. A recovery code needs no wait, so the owner can always get in. */
 
 static int judge_recovery_code(struct job *job, struct ph_bytes code, struct use use)
@@ -267,7 +300,7 @@ static int judge_recovery_code(struct job *job, struct ph_bytes code, struct use
     const char *note = recovery_note(job, code);
     struct ph_bytes value = {0};
     PH_TRY(get_note(job, note, &value));
-    if (value.len == 0) {
+    if (!ph_bytes_eq(value, code_mark(job))) {
         return ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
     }
     plan_note(job, note, PH_BYTES(""));
@@ -285,6 +318,11 @@ static int judge_app_code(struct job *job, struct ph_bytes code, struct use use)
                        (unsigned long long)(use.until_s - now));
     }
     PH_TRY(get_note(job, SECRET_NOTE, &secret));
+    if (is_held(job, secret)) {
+        return ph_fail(
+            job->err, PH_EDENIED,
+            "the authenticator app dates from before a lockdown; ask your administrator to review it");
+    }
     const uint64_t step = ph_totp_match(secret, code, now);
     if (step > use.step) {
         plan_use(job, (struct use){.step = step});

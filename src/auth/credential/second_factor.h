@@ -49,6 +49,10 @@ int ph_recovery_codes_renew(struct ph_accounts *accounts, struct ph_id user,
 int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_id user, unsigned *out_count,
                             struct ph_error *err) PH_MUST_USE;
 
+/* A lockdown ends the recovery codes and holds the authenticator app: a code is still needed, but none works. KEEPS releases the app. */
+int ph_second_factor_review(struct ph_accounts *accounts, struct ph_id user, bool keeps, bool *out_was_held,
+                            struct ph_error *err) PH_MUST_USE;
+
 /* Uses up CODE, which is of the app or a recovery code. PH_EDENIED: it is wrong or used. PH_ELIMIT: too many were wrong. */
 int ph_second_factor_check(struct ph_auth *auth, struct ph_id user, struct ph_bytes code,
                            struct ph_error *err) PH_MUST_USE;

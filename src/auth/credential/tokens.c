@@ -6,6 +6,7 @@
 
 #include <sodium.h>
 
+#include "account/epoch.h"
 #include "auth/access.h"
 #include "auth/credential/user_tokens.h"
 #include "base/buf.h"
@@ -126,9 +127,11 @@ static char *format_scopes(unsigned scopes, struct ph_bytes domains, struct ph_a
                                               (const char *)domains.ptr);
 }
 
-int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct ph_token_options *options,
-                    char out_text[PH_TOKEN_TEXT_MAX], struct ph_error *err)
+int ph_token_create(struct ph_accounts *accounts, const struct ph_clock *clock,
+                    const struct ph_token_options *options, char out_text[PH_TOKEN_TEXT_MAX],
+                    struct ph_error *err)
 {
+    struct ph_db *db = ph_accounts_db(accounts);
     int result = check_name(db, options->name, err);
     if (result != PH_OK) {
         return result;
@@ -150,7 +153,11 @@ int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct
         .expires_ms = options->days == 0 ? 0 : now_ms + options->days * DAY_MS,
     };
     ph_store_admin_token_put(&plan, &row);
-    result = ph_db_apply(db, &plan, err);
+    if (ph_id_is_set(options->user)) {
+        result =
+            ph_epoch_approve(ph_accounts_states(accounts), options->user, PH_RECORD_TOKENS, row.hash, err);
+    }
+    result = result == PH_OK ? ph_db_apply(db, &plan, err) : result;
     ph_arena_fini(&arena);
     return result;
 }
@@ -299,10 +306,14 @@ int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_byt
     return ph_token_scopes_parse(row.scopes, &out_grant->scopes, err);
 }
 
-static int check_owner(struct ph_accounts *accounts, const struct ph_admin_token_row *row,
-                       struct ph_error *err)
+int ph_token_check_owner(struct ph_accounts *accounts, const struct ph_admin_token_row *row,
+                         struct ph_error *err)
 {
-    return ph_credential_survives(accounts, ph_token_user(row->scopes), row->created_ms)
+    const struct ph_id user = ph_token_user(row->scopes);
+    if (!ph_epoch_allows(ph_accounts_states(accounts), user, PH_RECORD_TOKENS, row->hash)) {
+        return ph_fail(err, PH_EDENIED, "the token dates from before the account was locked down");
+    }
+    return ph_credential_survives(accounts, user, row->created_ms)
                ? PH_OK
                : ph_fail(err, PH_EDENIED, "the token belongs to an earlier user of that name");
 }
@@ -315,7 +326,7 @@ int ph_token_check_user(struct ph_accounts *accounts, const struct ph_clock *clo
     PH_TRY(find_token(ph_accounts_db(accounts), clock, text, arena, &row, err));
     *out_user = ph_token_user(row.scopes);
     *out_name = row.name;
-    return ph_id_is_set(*out_user) ? check_owner(accounts, &row, err)
+    return ph_id_is_set(*out_user) ? ph_token_check_owner(accounts, &row, err)
                                    : ph_fail(err, PH_EDENIED, "this is an admin API token, not a JMAP token");
 }
 
@@ -326,7 +337,7 @@ int ph_token_check_hash(struct ph_accounts *accounts, const struct ph_clock *clo
     struct ph_admin_token_row row = {0};
     PH_TRY(find_hash(ph_accounts_db(accounts), clock, ph_bytes_of(hash, PH_TOKEN_HASH), &arena, &row, err));
     return ph_id_eq(ph_token_user(row.scopes), user)
-               ? check_owner(accounts, &row, err)
+               ? ph_token_check_owner(accounts, &row, err)
                : ph_fail(err, PH_EDENIED, "the token belongs to another user");
 }
 

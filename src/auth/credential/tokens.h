@@ -58,8 +58,9 @@ struct ph_token_options {
     unsigned days;           /* 0: it does not expire */
 };
 /* PH_ECONFLICT: there is one of that name. OUT_TEXT gets the token, with a NUL behind it: the only time that it is seen. */
-int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct ph_token_options *options,
-                    char out_text[PH_TOKEN_TEXT_MAX], struct ph_error *err) PH_MUST_USE;
+int ph_token_create(struct ph_accounts *accounts, const struct ph_clock *clock,
+                    const struct ph_token_options *options, char out_text[PH_TOKEN_TEXT_MAX],
+                    struct ph_error *err) PH_MUST_USE;
 /* PH_ENOTFOUND. */
 int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 /* What TEXT may do, and whose it is (in ARENA). PH_EDENIED: it is no token, or one that has expired. */
@@ -70,6 +71,9 @@ int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_byt
 int ph_token_check_user(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes text,
                         struct ph_arena *arena, struct ph_id *out_user, struct ph_bytes *out_name,
                         struct ph_error *err) PH_MUST_USE;
+/* Returns PH_EDENIED if the account of the user's token ROW was removed or locked down since it was made. Does not block. */
+int ph_token_check_owner(struct ph_accounts *accounts, const struct ph_admin_token_row *row,
+                         struct ph_error *err) PH_MUST_USE;
 /* What the store has of TEXT. */
 enum { PH_TOKEN_HASH = 32 };
 void ph_token_hash(struct ph_bytes text, uint8_t out_hash[PH_TOKEN_HASH]);

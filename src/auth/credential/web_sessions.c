@@ -4,6 +4,7 @@
 
 #include <sodium.h>
 
+#include "account/epoch.h"
 #include "account/records.h"
 #include "auth/auth.h"
 #include "base/local.h"
@@ -31,15 +32,20 @@ struct ph_bytes ph_web_session_id(const struct ph_web_session *session, struct p
     return mark_of(session, arena).name;
 }
 
-int ph_password_stamp_get(struct ph_db *db, struct ph_id user, struct ph_password_stamp *out_stamp,
-                          struct ph_error *err)
+int ph_password_stamp_get(struct ph_accounts *accounts, struct ph_id user,
+                          struct ph_password_stamp *out_stamp, struct ph_error *err)
 {
     _Static_assert(sizeof out_stamp->hash == crypto_hash_sha256_BYTES, "a stamp is a SHA-256 hash");
     PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {0};
     *out_stamp = (struct ph_password_stamp){0};
-    PH_TRY(ph_store_user_get(db, user, &arena, &row, err));
-    const struct ph_bytes stored = row.password.len > 0 ? row.password : PH_BYTES("");
+    PH_TRY(ph_store_user_get(ph_accounts_db(accounts), user, &arena, &row, err));
+    const uint64_t epoch = ph_epoch_of(ph_accounts_states(accounts), user);
+    struct ph_bytes stored = row.password.len > 0 ? row.password : PH_BYTES("");
+    if (epoch != 0) {
+        stored = ph_bytes_str(
+            ph_arena_printf(&arena, "%llu %s", (unsigned long long)epoch, ph_arena_strdup(&arena, stored)));
+    }
     crypto_hash_sha256(out_stamp->hash, stored.ptr, stored.len);
     return PH_OK;
 }
@@ -97,7 +103,7 @@ static struct ph_bytes claim_of(struct ph_bytes token, struct ph_arena *arena)
     return ph_utf8_is_valid(user) ? user : (struct ph_bytes){0};
 }
 
-int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes token,
+int ph_web_session_find(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes token,
                         struct ph_arena *arena, struct ph_web_session *out_session, struct ph_error *err)
 {
     struct ph_web_session session = {.token = token, .page = ph_web_token_page(token)};
@@ -107,10 +113,10 @@ int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct p
     if (!ph_id_is_set(session.user)) {
         return ph_fail(err, PH_EDENIED, "malformed session token");
     }
-    int result = ph_password_stamp_get(db, session.user, &session.stamp, err);
+    int result = ph_password_stamp_get(accounts, session.user, &session.stamp, err);
     /* An unknown user costs the same two reads, so the response time does not reveal who exists. */
     if (result == PH_OK || result == PH_ENOTFOUND) {
-        result = ph_record_is_marked(db, clock, mark_of(&session, arena), err);
+        result = ph_record_is_marked(ph_accounts_db(accounts), clock, mark_of(&session, arena), err);
     }
     if (result != 1) {
         return result < 0 ? result : ph_fail(err, PH_EDENIED, "the session has ended");

@@ -3,13 +3,14 @@
  * Sessions of the self-service page and the console. They are in the store, so every node accepts them and a restart keeps them.
  *
  * A token holds 256 random bits, the page, the user's id and how they signed in. The store has only a hash of the token and of a stamp of the user's
- * password, in a row that expires. A session therefore ends with any change of the password.
+ * password, in a row that expires. A session therefore ends with any change of the password, and with a lockdown.
  *
  * Threads: any. Blocking: the store.
  */
 #ifndef PH_AUTH_WEB_SESSIONS_H
 #define PH_AUTH_WEB_SESSIONS_H
 
+#include "account/accounts.h"
 #include "base/id.h"
 #include "db/db.h"
 
@@ -37,13 +38,13 @@ enum ph_web_page ph_web_token_page(struct ph_bytes token);
 
 enum { PH_WEB_SESSION_HASH_BYTES = 32 };
 
-/* A hash of the stored form of a user's password. */
+/* A hash of the stored form of a user's password, and of their epoch (account/epoch.h). */
 struct ph_password_stamp {
     uint8_t hash[PH_WEB_SESSION_HASH_BYTES];
 };
 /* Reads the stamp of USER. Returns PH_ENOTFOUND, with a stamp of zeros, if the user does not exist. */
-int ph_password_stamp_get(struct ph_db *db, struct ph_id user, struct ph_password_stamp *out_stamp,
-                          struct ph_error *err) PH_MUST_USE;
+int ph_password_stamp_get(struct ph_accounts *accounts, struct ph_id user,
+                          struct ph_password_stamp *out_stamp, struct ph_error *err) PH_MUST_USE;
 
 struct ph_web_session {
     struct ph_id user;
@@ -60,7 +61,7 @@ int ph_web_session_begin(struct ph_db *db, const struct ph_clock *clock, struct 
                          unsigned seconds, struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 /* Finds the session of TOKEN, which it borrows. Returns PH_EDENIED if there is none, or if it has ended.
  * The caller checks that its user still has access. */
-int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes token,
+int ph_web_session_find(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes token,
                         struct ph_arena *arena, struct ph_web_session *out_session,
                         struct ph_error *err) PH_MUST_USE;
 /* Returns the name of the session's mark in PH_RECORD_WEB_SESSIONS, which reveals nothing of the token. */

@@ -8,7 +8,9 @@
 #include "account/account_state.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
+#include "account/epoch.h"
 #include "account/ids.h"
+#include "auth/credential/valid_after.h"
 #include "auth/password/james_password.h"
 #include "auth/sasl/scram.h"
 #include "base/local.h"
@@ -74,6 +76,12 @@ int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password
     return hash_prepared(accounts, ph_buf_view(&prepared), arena, row, err);
 }
 
+int ph_user_approve_password(struct ph_accounts *accounts, const struct ph_user_row *row,
+                             struct ph_error *err)
+{
+    return ph_epoch_approve(ph_accounts_states(accounts), row->id, PH_RECORD_USER, row->password, err);
+}
+
 int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *seen, uint64_t seen_us,
                       struct ph_bytes prepared, struct ph_error *err)
 {
@@ -81,6 +89,9 @@ int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *se
     struct ph_plan plan;
     struct ph_user_row row = {.id = seen->id};
     PH_TRY(hash_prepared(accounts, prepared, &arena, &row, err));
+    /* A lockdown during the hashing must not be undone. */
+    PH_TRY(ph_valid_after_holds(accounts, seen) ? ph_fail(err, PH_EDENIED, "the account is locked down")
+                                                : ph_user_approve_password(accounts, &row, err));
     ph_plan_init(&plan, &arena);
     /* Another datacenter may have had a new password for hours. Concurrent renewals need different times, or their keys would mix. */
     const uint64_t sure_us = seen->written_us + 1 + (seen_us % 1000000);
@@ -109,6 +120,7 @@ int ph_user_add(struct ph_accounts *accounts, struct ph_bytes address, struct ph
     PH_TRY(ph_user_check_new(accounts, address, err));
     row.id = ph_user_id(accounts, address);
     PH_TRY(hash_in_turn(accounts, password, &arena, &row, err));
+    PH_TRY(ph_user_approve_password(accounts, &row, err));
     return ph_user_insert(accounts, &row, err);
 }
 
@@ -133,14 +145,46 @@ int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_id user
                : result;
 }
 
+static int check_not_stolen(struct ph_accounts *accounts, const struct ph_user_row *old,
+                            struct ph_bytes password, struct ph_error *err)
+{
+    PH_LOCAL(ph_buf_wipe) struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
+    if (!ph_valid_after_has_old_password(accounts, old->id)) {
+        return PH_OK;
+    }
+    if (ph_bytes_eq(old->alg, ph_bytes_str(ph_password_alg))) {
+        PH_TRY(ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err));
+        password = ph_buf_view(&prepared);
+    }
+    return ph_password_verify(old->alg, old->password, ph_user_name(accounts, old->id), password, NULL) ==
+                   PH_OK
+               ? ph_fail(err, PH_EINVALID,
+                         "this is the password from before the lockdown: choose another one")
+               : PH_OK;
+}
+
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes password,
                          struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_user_row row = {.id = user};
+    struct ph_user_row old = {.id = user, .password = PH_BYTES("")};
+    const uint64_t epoch = ph_epoch_of(ph_accounts_states(accounts), user);
     PH_TRY(ph_user_check_local_password(accounts, user, err));
+    if (epoch != 0 || ph_valid_after_get(accounts, user) != 0) {
+        PH_TRY(ph_store_user_get(ph_accounts_db(accounts), user, &arena, &old, err));
+        PH_TRY(check_not_stolen(accounts, &old, password, err));
+    }
     PH_TRY(hash_in_turn(accounts, password, &arena, &row, err));
-    return ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err);
+    /* The thief's own change may have waited for its turn. */
+    if (ph_epoch_of(ph_accounts_states(accounts), user) != epoch) {
+        return ph_fail(err, PH_EDENIED, "the account was locked down during the change");
+    }
+    PH_TRY(ph_user_approve_password(accounts, &row, err));
+    PH_TRY(ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err));
+    /* An approval that stays only takes memory. */
+    (void)!ph_epoch_withdraw(ph_accounts_states(accounts), user, PH_RECORD_USER, old.password, NULL);
+    return PH_OK;
 }
 
 /* James salts PBKDF2 with the user name, and single digests too unless their mode is "plain". */

@@ -15,11 +15,16 @@ int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes address
 int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
                           struct ph_user_row *row, struct ph_error *err) PH_MUST_USE;
 
+/* Precedes storing the new password in ROW. Without it, that of an account that was ever locked down does not log in. */
+int ph_user_approve_password(struct ph_accounts *accounts, const struct ph_user_row *row,
+                             struct ph_error *err) PH_MUST_USE;
+
 int ph_user_add(struct ph_accounts *accounts, struct ph_bytes address, struct ph_bytes password,
                 struct ph_error *err) PH_MUST_USE;
 /* Returns PH_EDENIED if the directory has the password of USER, and PH_ENOTFOUND if there is no such user. */
 int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_id user,
                                  struct ph_error *err) PH_MUST_USE;
+/* Returns PH_EINVALID for the password that a lockdown holds. */
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes password,
                          struct ph_error *err) PH_MUST_USE;
 /* Replaces the hash in SEEN with a current one of PREPARED, the same password. A password that was set since the Unix time SEEN_US,

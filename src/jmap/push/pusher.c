@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "account/domain_settings.h"
+#include "account/epoch.h"
 #include "base/array.h"
 #include "base/fair_queue.h"
 #include "base/jobs.h"
@@ -55,6 +56,7 @@ struct device {
     bool is_wanted;      /* it is to get its code, once nobody is busy with it */
     bool is_over;        /* it goes, and from the store too */
     uint64_t read_us;    /* Unix time when it was read */
+    uint64_t epoch;      /* of the account, before the subscription was read */
     bool was_suspended;
     unsigned failures;
     uint64_t next_us; /* not before */
@@ -293,6 +295,7 @@ struct reading {
     struct ph_jmap_pusher *pusher;
     const char *user;
     const char *new_id;
+    uint64_t epoch;
 };
 
 static int take_device(const struct ph_device_entry *entry, void *ctx)
@@ -313,6 +316,7 @@ static int take_device(const struct ph_device_entry *entry, void *ctx)
     device->pusher = pusher;
     device->user = ph_strdup(reading->user);
     device->read_us = ph_real_us(pusher->jmap->clock);
+    device->epoch = reading->epoch;
     device->id = strndup((const char *)entry->id.ptr, entry->id.len);
     device->text = strndup((const char *)entry->text.ptr, entry->text.len);
     device->subscription = json_loadb(device->text, entry->text.len, 0, NULL);
@@ -348,7 +352,9 @@ static bool note_read(struct ph_jmap_pusher *pusher, int result, const struct ph
 
 static void read_user(struct ph_jmap_pusher *pusher, const char *user, const char *new_id)
 {
-    struct reading reading = {pusher, user, new_id};
+    struct reading reading = {
+        pusher, user, new_id,
+        ph_epoch_of(ph_accounts_states(pusher->jmap->accounts), ph_id_stored(ph_bytes_str(user)))};
     struct ph_error err = {0};
     for (struct device *device = first_device(pusher, user); device != NULL; device = next_device(device)) {
         device->is_seen = false;
@@ -491,7 +497,7 @@ static void send_if_due(struct device *device)
     }
 }
 
-/* Reads a subscription again after a suspension, which may have removed it. That of a removed user is dropped. */
+/* Reads a subscription again after a suspension or a lockdown, which may have ended it. That of a removed user is dropped. */
 static void follow_account(struct device *device)
 {
     struct ph_accounts *accounts = device->pusher->jmap->accounts;
@@ -500,7 +506,8 @@ static void follow_account(struct device *device)
     const bool is_suspended = ph_user_is_blocked(accounts, user);
     const bool is_resumed = device->was_suspended && !is_suspended;
     device->was_suspended |= is_suspended;
-    if (!is_resumed && ph_id_survives(states, user, device->read_us)) {
+    if (!is_resumed && device->epoch == ph_epoch_of(states, user) &&
+        ph_id_survives(states, user, device->read_us)) {
         return;
     }
     if (ph_id_is_current(states, user)) {

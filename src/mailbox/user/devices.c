@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* A device is stored as its text. Unless the account's epoch is 0, that follows a line with "@" and the epoch. */
 #include "mailbox/user/devices.h"
 
+#include "account/epoch.h"
 #include "account/records.h"
+#include "base/local.h"
 #include "mailbox/mailbox-private.h"
 #include "store/cluster/node_list.h"
 
@@ -15,7 +18,20 @@ static struct ph_bytes told_key(struct ph_bytes id, struct ph_arena *arena)
     return ph_bytes_str(ph_arena_printf(arena, "#%.*s", (int)id.len, (const char *)id.ptr));
 }
 
+bool ph_device_unwrap(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes *stored)
+{
+    uint64_t epoch = 0;
+    if (ph_bytes_starts(*stored, PH_BYTES("@"))) {
+        const size_t end = ph_bytes_find(*stored, '\n');
+        (void)ph_bytes_to_u64(ph_bytes_from(ph_bytes_first(*stored, end), 1), &epoch);
+        *stored = ph_bytes_from(*stored, end + 1);
+    }
+    return epoch >= ph_epoch_of(ph_mailboxes_account_states(mailboxes), user);
+}
+
 struct listing {
+    struct ph_mailboxes *mailboxes;
+    struct ph_id user;
     int (*each_device)(const struct ph_device_entry *device, void *ctx);
     int (*each_user)(struct ph_id user, void *ctx);
     void *ctx;
@@ -24,15 +40,17 @@ struct listing {
 static int give_device(const struct ph_record_entry *entry, void *ctx)
 {
     const struct listing *listing = ctx;
-    const struct ph_device_entry device = {ph_bytes_from(entry->key, 1), entry->value};
-    return listing->each_device(&device, listing->ctx);
+    struct ph_device_entry device = {ph_bytes_from(entry->key, 1), entry->value};
+    return ph_device_unwrap(listing->mailboxes, listing->user, &device.text)
+               ? listing->each_device(&device, listing->ctx)
+               : PH_OK;
 }
 
 int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_id user,
                     int (*each)(const struct ph_device_entry *device, void *ctx), void *ctx,
                     struct ph_error *err)
 {
-    struct listing listing = {.each_device = each, .ctx = ctx};
+    struct listing listing = {mailboxes, user, .each_device = each, .ctx = ctx};
     return ph_records_list(mailboxes->db, PH_RECORD_PUSH, user, PH_BYTES("/"), give_device, &listing, err);
 }
 
@@ -91,7 +109,13 @@ static int change(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_b
 int ph_device_put(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_device_entry *device,
                   struct ph_error *err)
 {
-    return change(mailboxes, user, device->id, &device->text, err);
+    const uint64_t epoch = ph_epoch_of(ph_mailboxes_account_states(mailboxes), user);
+    PH_LOCAL_ARENA(arena);
+    const struct ph_bytes stored =
+        epoch == 0 ? device->text
+                   : ph_bytes_str(ph_arena_printf(&arena, "@%llu\n%s", (unsigned long long)epoch,
+                                                  ph_arena_strdup(&arena, device->text)));
+    return change(mailboxes, user, device->id, &stored, err);
 }
 
 int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id,

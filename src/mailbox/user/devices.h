@@ -21,6 +21,8 @@ int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_id user,
 /* In the place of the one with this id. */
 int ph_device_put(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_device_entry *device,
                   struct ph_error *err) PH_MUST_USE;
+/* Replaces the STORED form of a device by its text. Returns false if USER was locked down since; such a device is not listed. */
+bool ph_device_unwrap(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes *stored);
 int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes id,
                      struct ph_error *err) PH_MUST_USE;
 

@@ -101,6 +101,7 @@ int ph_op_user_add(struct ph_operation *op)
 static int set_password(struct ph_operation *op, struct ph_bytes password)
 {
     struct ph_id user;
+    PH_TRY(ph_account_learn_changes(op->admin, op->err)); /* another server may just have started an epoch */
     int result = ph_op_settled_user(op, &user);
     if (result == PH_OK) {
         result = ph_user_set_password(op->admin->accounts, user, password, op->err);

@@ -21,7 +21,7 @@ int ph_op_app_password_create(struct ph_operation *op)
         result = ph_fail(op->err, PH_EINVALID, "expected at least one protocol");
     }
     if (result == PH_OK) {
-        result = ph_app_password_create(op->admin->db, op->admin->clock, &options, text, op->err);
+        result = ph_app_password_create(op->admin->accounts, op->admin->clock, &options, text, op->err);
     }
     if (result == PH_OK) {
         json_object_set_new(op->result, "password", json_string(text));

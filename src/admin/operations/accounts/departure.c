@@ -186,7 +186,7 @@ int ph_departure_end_access(struct ph_operation *op, struct ph_id user, enum ph_
     if (result != PH_OK) {
         return result;
     }
-    if (!job.is_dry_run) {
+    if (!job.is_dry_run && event != PH_ACCOUNT_LOCKDOWN) {
         ph_op_warn_of_remaining_access(op, user, PH_BYTES(""), PH_BYTES(""));
     }
     (void)ph_db_set_everywhere(was_reached);

@@ -325,8 +325,11 @@ int ph_op_user_resume(struct ph_operation *op)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_id user = {0};
-    int result = ph_op_settled_user(op, &user);
-    result = result == PH_OK ? ph_op_claim_settings(op, user, PH_ACCOUNT_SUSPENDED, json_false()) : result;
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_op_settled_user(op, &user));
+    PH_TRY(ph_op_check_site_suspension(op, user));
+    PH_TRY(ph_valid_after_lift(op->admin->accounts, user, op->err));
+    int result = ph_op_claim_settings(op, user, PH_ACCOUNT_SUSPENDED, json_false());
     /* A write would also end a suspension by the site that has not reached this datacenter yet. */
     if (ph_op_author(op->request) != PH_AUTHOR_SITE && !ph_user_is_suspended(op->admin->accounts, user)) {
         return result;
@@ -335,9 +338,6 @@ int ph_op_user_resume(struct ph_operation *op)
         result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user.text, PH_BYTES(""), op->err);
         ph_op_warn(op,
                    "what `user leave` removed does not come back, and its forward stays: see `user show`");
-    }
-    if (result == PH_OK && ph_valid_after_has_old_password(op->admin->accounts, user)) {
-        ph_op_warn(op, "the password from before the lockdown works again: set a new one with `user passwd`");
     }
     return result == PH_OK ? ph_user_set_suspended(op->admin->accounts, user, false, op->err) : result;
 }
@@ -416,12 +416,11 @@ static void put_names(struct ph_buf *out, const char *kind, const json_t *names)
     }
 }
 
-static void report(struct ph_operation *op, bool is_revoked)
+static void report(struct ph_operation *op)
 {
     PH_LOCAL_BUF(text, SIZE_MAX);
-    json_auto_t *defaults = json_pack("{s:[], s:[], s:b}", "tokens", "app_passwords", "revoked", is_revoked);
-    ph_buf_str(&text,
-               is_revoked ? "Revoked:" : "These credentials remain valid (--revoke-tokens revokes them):");
+    json_auto_t *defaults = json_pack("{s:[], s:[], s:b}", "tokens", "app_passwords", "revoked", true);
+    ph_buf_str(&text, "Revoked:");
     put_names(&text, "token", json_object_get(op->result, "tokens"));
     put_names(&text, "app password", json_object_get(op->result, "app_passwords"));
     put_names(&text, "link", json_object_get(op->result, "links"));
@@ -429,20 +428,21 @@ static void report(struct ph_operation *op, bool is_revoked)
     json_object_set_new(op->result, "notice", json_string(ph_buf_cstr(&text)));
 }
 
-static int list_or_revoke(struct ph_operation *op, struct ph_id user, bool revokes)
+static int revoke_credentials(struct ph_operation *op, struct ph_id user)
 {
-    struct ph_account_job job = ph_op_account_job(op, user);
-    job.is_dry_run = !revokes;
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    const size_t members = json_object_size(op->result);
     PH_TRY(ph_account_clear(&job, PH_ACCOUNT_REVOKE, op->result));
-    if (json_object_size(op->result) > 0) {
-        report(op, revokes);
+    if (json_object_size(op->result) > members) {
+        report(op);
     }
-    return revokes ? ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err) : PH_OK;
+    return ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err);
 }
 
 int ph_op_after_new_password(struct ph_operation *op, struct ph_id user)
 {
-    const int result = list_or_revoke(op, user, ph_op_flag(op, "revoke-tokens"));
+    const bool is_reset = ph_op_author(op->request) != PH_AUTHOR_USER || ph_op_flag(op, "is_reset");
+    const int result = is_reset ? revoke_credentials(op, user) : PH_OK;
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
         ph_fail(op->err, result, "the password is set, but tokens may remain: %.180s", cause.text);
@@ -454,5 +454,5 @@ int ph_op_user_revoke_tokens(struct ph_operation *op)
 {
     struct ph_id user = {0};
     PH_TRY(ph_op_settled_user(op, &user));
-    return list_or_revoke(op, user, true);
+    return revoke_credentials(op, user);
 }

@@ -9,7 +9,7 @@
 ph_operation_run ph_op_user_show, ph_op_user_set, ph_op_user_suspend, ph_op_user_resume, ph_op_user_rename,
     ph_op_user_revoke_tokens, ph_op_user_locate;
 /* user_remove.c, user_leave.c, user_lockdown.c */
-ph_operation_run ph_op_user_remove, ph_op_user_leave, ph_op_user_lockdown;
+ph_operation_run ph_op_user_remove, ph_op_user_leave, ph_op_user_lockdown, ph_op_user_review;
 /* departure.c. Without smtp.postmaster, returns postmaster@ at USER's domain if USER alone gets that mail. Otherwise returns NULL. */
 const char *ph_op_postmaster_address(struct ph_operation *op, struct ph_id user);
 /* Warns if ADDRESS, which that function returned before a rename, no longer leads to USER. */
@@ -30,7 +30,7 @@ int ph_op_settled_user(struct ph_operation *op, struct ph_id *out_user) PH_MUST_
 /* Warns of each existing account that had the address of USER earlier. */
 void ph_op_warn_of_earlier_holders(struct ph_operation *op, struct ph_id user);
 
-/* Completes `user passwd`: revokes USER's tokens and app passwords if "revoke-tokens" is given, or lists those that remain. */
+/* Completes `user passwd`: revokes and lists USER's tokens and app passwords, unless users change a password that they know. */
 int ph_op_after_new_password(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
 
 /* Calls ph_account_claim_settings for the caller. */

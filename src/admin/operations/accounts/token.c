@@ -48,7 +48,7 @@ int ph_op_token_create(struct ph_operation *op)
         result = ph_op_days_or(op, DAYS, DAYS_MAX, &options.days);
     }
     if (result == PH_OK) {
-        result = ph_token_create(op->admin->db, op->admin->clock, &options, text, op->err);
+        result = ph_token_create(op->admin->accounts, op->admin->clock, &options, text, op->err);
     }
     if (result == PH_OK) {
         json_object_set_new(op->result, "token", json_string(text));

@@ -207,6 +207,7 @@ static int put_password(const struct batch *batch, struct user *user, struct ph_
         return ph_user_plan_add(admin->accounts, &user->row, plan, &user->error);
     }
     PH_TRY(ph_user_check_local_password(admin->accounts, user->row.id, &user->error));
+    PH_TRY(ph_user_approve_password(admin->accounts, &user->row, &user->error));
     const int result = ph_store_user_set_password(admin->db, &user->row, &user->arena, &user->error);
     ph_auth_forget(admin->auth, user->row.id);
     return result == PH_OK

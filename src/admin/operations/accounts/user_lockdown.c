@@ -1,44 +1,64 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `user lockdown`: ends everything through which a thief could keep access to an account. */
+/* `user lockdown` starts an epoch of a stolen account (account/epoch.h), and `user review` approves what is to act in it. */
+#include "account/epoch.h"
 #include "admin/operations/accounts/departure-private.h"
-#include "base/local.h"
-#include "mailbox/user/scripts.h"
-
-/* A thief hides replies and security alerts with rules that look like the user's own. */
-static int warn_of_filters(struct ph_operation *op, struct ph_id user)
-{
-    struct ph_active_script active = {0};
-    PH_TRY(ph_op_flag(op, "dry-run") ? PH_OK
-                                     : ph_scripts_active(op->admin->mailboxes, user, &active, op->err));
-    if (active.exists) {
-        ph_op_warn(op, ph_arena_printf(
-                           &op->arena,
-                           "a Sieve script stays active, and can discard or hide mail: review `sieve get %s`",
-                           ph_op_address_text(op, user)));
-    }
-    return PH_OK;
-}
+#include "auth/credential/second_factor.h"
 
 int ph_op_user_lockdown(struct ph_operation *op)
 {
     struct ph_id user = {0};
     int result = ph_departure_find_user(op, &user);
     result = result == PH_OK ? ph_departure_end_access(op, user, PH_ACCOUNT_LOCKDOWN, "") : result;
-    result = result == PH_OK ? warn_of_filters(op, user) : result;
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    struct ph_bytes factor = {0};
     if (json_array_size(json_object_get(op->result, "forwards")) > 0) {
         ph_departure_warn_of_lost_forward(op, user);
     }
-    if (result == PH_OK &&
-        ph_account_state_get(states, PH_ACCOUNT_SECOND_FACTOR, user.text, &op->arena, &factor) &&
-        ph_bytes_starts(factor, PH_BYTES("totp"))) {
-        ph_op_warn(op,
-                   "the authenticator app stays: if the thief may have added it, run `second-factor reset`");
-    }
     ph_departure_put_notice(
         op,
-        "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`. "
+        "The user is suspended. Set a new password, and check `user review` and `queue list --user`, before `user resume`. "
         "Client certificates and OIDC tokens issued until now stay invalid. End the user's sessions at the OIDC provider, or they get new tokens.");
     return result;
+}
+
+static bool selects(struct ph_bytes keep, int kind)
+{
+    return ph_bytes_eq(keep, PH_BYTES("all")) || ph_bytes_eq(keep, ph_bytes_str(ph_record_kind(kind)->name));
+}
+
+static void put_item(struct ph_operation *op, bool is_kept, int kind, struct ph_bytes name)
+{
+    json_array_append_new(
+        json_object_get(op->result, is_kept ? "kept" : "held"),
+        json_pack("{s:s, s:o}", "kind", ph_record_kind(kind)->name, "name", ph_op_string(name)));
+}
+
+static int check_kind(struct ph_operation *op, struct ph_bytes keep)
+{
+    bool is_known = keep.len == 0;
+    for (size_t i = 0; i < ph_record_kind_count; i++) {
+        is_known = is_known || selects(keep, ph_record_kinds[i].id);
+    }
+    return is_known ? PH_OK
+                    : ph_fail(op->err, PH_EINVALID,
+                              "--keep: expected all or a kind that `user review` lists, found \"%.60s\"",
+                              ph_arena_strdup(&op->arena, keep));
+}
+
+int ph_op_user_review(struct ph_operation *op)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_id user = {0};
+    struct ph_bytes keep = {0};
+    bool has_factor = false;
+    PH_TRY(ph_op_text_or(op, "keep", PH_BYTES(""), &keep));
+    PH_TRY(check_kind(op, keep));
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
+    PH_TRY(ph_op_settled_user(op, &user));
+    json_object_update_new(op->result, json_pack("{s:[], s:[]}", "held", "kept"));
+    const bool keeps_factor = selects(keep, PH_ACCOUNT_SECOND_FACTOR);
+    PH_TRY(ph_second_factor_review(accounts, user, keeps_factor, &has_factor, op->err));
+    if (has_factor) {
+        put_item(op, keeps_factor, PH_ACCOUNT_SECOND_FACTOR, PH_BYTES("authenticator app"));
+    }
+    ph_op_add_notice(op, !has_factor ? "Nothing is held." : NULL);
+    return PH_OK;
 }

@@ -7,17 +7,19 @@
 #include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/policy/journal_address.h"
+#include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "store/account/user.h"
 
-/* The next lookup of the entry creates a new account, which is not suspended. */
+/* The next lookup of the entry creates a new account, which is not suspended unless the entry is locked down. */
 static void warn_of_entry(struct ph_operation *op, struct ph_bytes address)
 {
     struct ph_directory_report report = {0};
     struct ph_error ignored = {0};
     if (ph_directory_client(op->admin->accounts) != NULL &&
         ph_directory_describe(op->admin->accounts, address, &op->arena, &report, &ignored) == PH_OK &&
-        report.is_used && report.user.id.len > 0 && !report.user.is_disabled) {
+        report.is_used && report.user.id.len > 0 && !report.user.is_disabled &&
+        !ph_valid_after_bars(op->admin->accounts, report.user.id)) {
         ph_op_warn(
             op,
             "the directory entry can still log in, and then gets a new, empty account: disable or delete it");

@@ -24,9 +24,11 @@
  *     import subscribe {user, mailbox}; with {delete} it unsubscribes
  *     import read {user, mailbox, size}, a key as content -> the message imported with that key; nothing if it has another size
  *     import user {user, dry_run}, password hashes (admin/account/user_record.h) as content -> {exists}: adds the user if it is missing
+ *         with {epoch, is_held} the account's epoch in the backup, and whether its lockdown holds the password there
  */
 #include "account/address.h"
 #include "account/domain_settings.h"
+#include "account/epoch.h"
 #include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "admin/account/name_claim.h"
@@ -34,7 +36,9 @@
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/mail/import_setting.h"
+#include "auth/credential/valid_after.h"
 #include "auth/password/user_import.h"
+#include "auth/password/user_password.h"
 #include "base/local.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
@@ -526,6 +530,24 @@ static int give_id(struct ph_operation *op, struct ph_bytes address)
     return found == PH_ENOTFOUND ? ph_id_rename(accounts, id, address, PH_NO_ID, op->err) : found;
 }
 
+/* The password of a backup logs in only if it did so there, and the account has had no lockdown since. */
+static int restore_epoch(struct ph_operation *op, const struct ph_user_row *row)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    const uint64_t epoch = (uint64_t)number_or(op, "epoch", 0);
+    PH_TRY(ph_epoch_restore(states, row->id, epoch, op->err));
+    if (ph_epoch_of(states, row->id) == epoch && !is_set(op, "is_held")) {
+        PH_TRY(ph_user_approve_password(accounts, row, op->err));
+    }
+    if (!ph_valid_after_holds(accounts, row) || ph_user_is_suspended(accounts, row->id)) {
+        return PH_OK;
+    }
+    json_array_append_new(json_object_get(op->result, "skipped"),
+                          json_string("login: the account is locked down, and stays suspended"));
+    return ph_user_set_suspended(accounts, row->id, true, op->err);
+}
+
 /* The settings come first, so that a suspended user never has a login and an interrupted run does not skip them. */
 static int add_user(struct ph_operation *op, struct ph_bytes address, void *ctx)
 {
@@ -543,6 +565,7 @@ static int add_user(struct ph_operation *op, struct ph_bytes address, void *ctx)
     row->id = ph_op_resolve_again(op, address);
     const struct ph_account_job job = ph_op_account_job(op, row->id);
     PH_TRY(ph_account_restore_settings(&job, settings != NULL ? settings : older, skipped));
+    PH_TRY(restore_epoch(op, row));
     return ph_user_add_row(accounts, row, op->err);
 }
 

@@ -313,12 +313,14 @@ static int rename_domains(struct ending *e, struct ph_channel *store)
 
 static int keep_revocations(struct ending *e)
 {
-    if (!e->keeps_revocations || e->is_dry || !e->is_compared) {
+    if (e->is_dry || !e->is_compared) {
         return PH_OK;
     }
     ph_channel_enter(e->restored.channel);
-    const int result =
-        ph_revocations_keep(e->revocations, ph_channel_admin(e->restored.channel), e->found, e->err);
+    const struct ph_admin *restored = ph_channel_admin(e->restored.channel);
+    const int result = e->keeps_revocations
+                           ? ph_revocations_keep(e->revocations, restored, e->found, e->err)
+                           : ph_revocations_keep_lockdowns(e->revocations, restored, e->found, e->err);
     ph_channel_leave(e->restored.channel);
     return result;
 }
@@ -452,10 +454,17 @@ void ph_restore_warn_of_unknown_access(json_t *report)
         report, json_pack("{s:n, s:b, s:n}", "access", "access_is_complete", false, "dropped_holds"));
 }
 
+/* A lockdown is kept even with --no-keep-revocations. */
+static bool is_to_keep(const struct ending *e, const json_t *entry)
+{
+    return e->is_dry &&
+           (e->keeps_revocations || ph_bytes_starts(ph_json_bytes(entry, "kind"), PH_BYTES("lockdown")));
+}
+
 static void print_entry(const struct ending *e, const json_t *entry, bool is_dropped_hold)
 {
     const char *error = ph_json_text(entry, "error");
-    const char *verb = e->is_dry && e->keeps_revocations ? "to keep" : "undoes";
+    const char *verb = is_to_keep(e, entry) ? "to keep" : "undoes";
     if (is_dropped_hold) {
         ph_terminal_printf(stdout, "%-13s %s on %s: %s\n", "drops hold", ph_json_text(entry, "id"),
                            ph_json_text(entry, "name"), ph_json_text(entry, "reason"));
@@ -498,8 +507,7 @@ static void report(struct ending *e)
     for (void *at = json_object_iter(e->found); at != NULL; at = json_object_iter_next(e->found, at)) {
         json_t *entry = json_object_iter_value(at);
         PH_LOCAL_HEAP char *line = json_dumps(entry, JSON_COMPACT);
-        const bool is_undone =
-            !json_is_true(json_object_get(entry, "kept")) && !(e->is_dry && e->keeps_revocations);
+        const bool is_undone = !json_is_true(json_object_get(entry, "kept")) && !is_to_keep(e, entry);
         const bool is_dropped_hold = is_undone && json_object_get(entry, "reason") != NULL;
         if (json_object_get(seen, line) == NULL) {
             json_object_set_new(seen, line, json_true());
