@@ -2,7 +2,9 @@
 /* `user lockdown` starts an epoch of a stolen account (account/epoch.h), and `user review` approves what is to act in it. */
 #include "account/epoch.h"
 #include "admin/operations/accounts/departure-private.h"
+#include "admin/operations/accounts/rename_changes.h"
 #include "auth/credential/second_factor.h"
+#include "base/local.h"
 
 int ph_op_user_lockdown(struct ph_operation *op)
 {
