@@ -132,6 +132,14 @@ def leave_marks(site, user, mark):
         send-as grant {mark}@example.org {user}
         deputy add {user} {HELPER}
         quota set {user} --messages 500
+        admin add {user} --role auditor
+        support grant {user} --to {HELPER} --reason {mark}
+        policy set {user} journal {FRIEND}
+        retention set {user} 900
+        forwarding allow {mark}.example --user {user}
+        poster add {mark}-group@example.org {user}
+        mailbox grant {FRIEND} INBOX {user} l
+        task submit retention apply {user}
         hold add {user} --reason {mark}""")
 
 
@@ -171,6 +179,7 @@ def output_of(site, *words):
 
 def test_each_holder_sees_only_their_own_and_no_id_is_shown(site):
     site.add(OLD, FRIEND, HELPER)
+    site.run("admin", "add", HELPER, "--role", "administrator")
     leave_marks(site, OLD, "aardvark")
     site.run("user", "rename", OLD, NEW, "--no-alias")
     site.add(OLD)
@@ -190,12 +199,17 @@ def test_each_holder_sees_only_their_own_and_no_id_is_shown(site):
         shown["shares"] = imap.command(b'LIST "" *').decode()
     assert shared(NEW, "aardvark").decode() in shown["shares"] and shared(OLD, "zebra").decode() in shown["shares"]
     lists = ("user list", "user export", "alias list", "token list", "send-as list", "deputy list", "sender list", "quota list",
-             "hold list", "queue list", "dump", f"user show {FRIEND}", f"user show {HELPER}", "audit", f"trace --from {STRANGER}")
+             "hold list", "queue list", "dump", f"user show {FRIEND}", f"user show {HELPER}", "audit", f"trace --from {STRANGER}",
+             "admin list", "support list", "policy list", "retention list", "forwarding list", "poster list", "connection list",
+             f"mailbox rights {FRIEND} INBOX")
+    for user in (OLD, NEW):
+        site.session(user)
     for command in lists:
         shown[command] = output_of(site, *command.split()) + output_of(site, "--json", *command.split())
     assert {name: text for name, text in shown.items() if name in lists and not (OLD in text and NEW in text)} == {}
     site.refuse_deferred()
     until(lambda: [site.inbox(NEW), site.inbox(OLD)] == [["aardvark", "bounce of aardvark"], ["bounce of zebra", "zebra"]])
+    shown["tasks"] = site.run("--json", "task", "list")
     shown["mail"] = repr([site.folders(user) for user in (OLD, NEW, FRIEND)])
     assert {name: found for name, text in shown.items() if (found := re.findall(r".{0,80}(?:#|%23)\d{16}", text))} == {}
     assert site.json("check") == []
