@@ -6,6 +6,7 @@
 static const struct ph_db_engine *original;
 static struct ph_db_engine changed;
 static struct ph_test_engine_changes current;
+static unsigned write_count;
 
 static size_t list_datacenters(struct ph_db *db, uint32_t *out_ids, size_t max)
 {
@@ -24,14 +25,25 @@ static int query(struct ph_db *db, ph_stmt_id stmt, const struct ph_value *param
                                          : ph_fail(err, current.read_failure, "the test fails every read");
 }
 
+static void submit(struct ph_db *db, struct ph_plan *plan)
+{
+    if (current.failing_write == 0 || ++write_count < current.failing_write) {
+        original->submit(db, plan);
+    } else {
+        ph_plan_finish(plan, ph_fail(&plan->error, PH_EUNAVAILABLE, "the test fails this write"));
+    }
+}
+
 void ph_test_engine_change(struct ph_db *db, struct ph_test_engine_changes changes)
 {
     current = changes;
+    write_count = 0;
     if (db->engine != &changed) {
         original = db->engine;
         changed = *original;
-        changed.datacenters = list_datacenters;
+        changed.submit = submit;
         changed.query = query;
         db->engine = &changed;
     }
+    changed.datacenters = changes.datacenters > 0 ? list_datacenters : original->datacenters;
 }

@@ -19,6 +19,7 @@ sources += with_cassandra ? files('cassandra.c') : []
 sources += files(
   'ids/accounts.c',
   'ids/destinations.c',
+  'ids/groups.c',
   'ids/links.c',
   'ids/logs.c',
   'ids/mailboxes.c',
@@ -28,6 +29,7 @@ sources += files(
   'ids/scripts.c',
   'ids/table.c',
 )
+contract_tests += files('ids/ids_contract_test.c')
 
 # Accounts and the queue.
 sources += files('accounts.c', 'queue.c', 'values.c', 'values_sqlite.c')

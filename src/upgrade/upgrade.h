@@ -60,6 +60,7 @@ struct ph_upgrade {
     const struct ph_admin *admin;
     struct ph_upgrade_origin origin;
     const struct ph_upgrade_report *report;
+    bool has_directory; /* the configuration names one; `admin` is without it */
 };
 
 #define STEP(function, what) int function(const struct ph_upgrade *upgrade, struct ph_error *err) PH_MUST_USE;

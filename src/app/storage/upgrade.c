@@ -98,7 +98,9 @@ static int mark_machine(struct run *run)
 /* The site's record of the store is left as it is: neither the identity nor the mark changes. */
 static int convert_rows(struct run *run)
 {
-    struct ph_upgrade upgrade = {.origin = run->origin, .report = run->report};
+    struct ph_upgrade upgrade = {.origin = run->origin,
+                                 .report = run->report,
+                                 .has_directory = run->config->root->ldap.urls_count > 0};
     if (run->origin.has_unbound_values) {
         ph_upgrade_say(run->report, "bind the encrypted values to their rows");
     }

@@ -132,7 +132,7 @@ static int move_index_entry(struct moving *m, enum ph_record_id kind)
 
 /* ---- Users and credentials ---- */
 
-/* Reports whether an app password of the Unix time CREATED_MS was made for an earlier holder of a name than the account ID. Earlier
+/* Reports whether a credential of the Unix time CREATED_MS was made for an earlier holder of a name than the account ID. Earlier
  * releases refused it, and allowed for clocks that differ by minutes. */
 static bool is_left_over(const struct ph_upgrade_ids *ids, struct ph_bytes id, int64_t created_ms)
 {
@@ -227,7 +227,7 @@ static int move_account(const struct ph_upgrade_ids *ids, struct ph_upgrade_move
 
 struct tokens {
     struct moving *moving;
-    struct entries changes; /* a hash, and the new scopes */
+    struct entries changes; /* a hash, and the new scopes, or none if the token goes */
 };
 
 static int note_token(const struct ph_admin_token_row *row, void *ctx)
@@ -239,7 +239,10 @@ static int note_token(const struct ph_admin_token_row *row, void *ctx)
     if (!ph_id_is_set(user) || ph_bytes_eq(id, user.text)) {
         return 0;
     }
-    const char *scopes = ph_arena_printf(&m->arena, PH_TOKEN_OF_USER "%s", ph_arena_strdup(&m->arena, id));
+    const char *scopes =
+        is_left_over(m->ids, id, row->created_ms)
+            ? ""
+            : ph_arena_printf(&m->arena, PH_TOKEN_OF_USER "%s", ph_arena_strdup(&m->arena, id));
     return add_entry(&(struct ph_annotation){row->hash, ph_bytes_str(scopes)}, &tokens->changes);
 }
 
@@ -251,7 +254,11 @@ static int convert_tokens(const struct ph_upgrade_ids *ids, struct ph_error *err
     int result = ph_store_admin_token_list(m.db, note_token, &tokens, err);
     for (size_t i = 0; result == PH_OK && i < tokens.changes.list.count; i++) {
         const struct ph_annotation *change = &tokens.changes.list.items[i];
-        ph_store_admin_token_set_scopes(&m.plan, change->key, change->value);
+        if (change->value.len == 0) {
+            ph_store_admin_token_remove(&m.plan, change->key);
+        } else {
+            ph_store_admin_token_set_scopes(&m.plan, change->key, change->value);
+        }
         result = flush(&m);
     }
     entries_fini(&tokens.changes);
@@ -277,7 +284,10 @@ static int convert_state_of_name(const struct ph_upgrade_ids *ids, int state, st
                                  struct ph_bytes value, struct ph_plan *plan, struct ph_error *err)
 {
     (void)err;
-    move_state(ids, plan, state, name, ph_upgrade_id_text(ids, name, plan->arena), value);
+    move_state(ids, plan, state, name,
+               (state == PH_ACCOUNT_GRANTED_GROUP ? ph_upgrade_holder_text : ph_upgrade_id_text)(ids, name,
+                                                                                                 plan->arena),
+               value);
     return PH_OK;
 }
 

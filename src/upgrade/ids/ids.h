@@ -26,14 +26,18 @@ struct ph_upgrade_ids {
     const struct ph_upgrade *upgrade;
     struct ph_account_states *states;
     bool is_first_pass;
+    bool has_directory; /* it is not asked, and may know an address that the store lacks */
     /* One for each address that ph_upgrade_id_text changes in this pass. An address need not have a user. */
     const struct ph_upgrade_move *moves;
     size_t move_count;
 };
 
-/* Converts TEXT, which meant the present holder of that address. */
+/* Converts TEXT, which meant the account with that address. If the address was given up and has no user, the id has ended. */
 struct ph_bytes ph_upgrade_id_text(const struct ph_upgrade_ids *ids, struct ph_bytes text,
                                    struct ph_arena *arena);
+/* Converts TEXT, which meant whatever has that address or gets it next, such as an alias or a group. */
+struct ph_bytes ph_upgrade_holder_text(const struct ph_upgrade_ids *ids, struct ph_bytes text,
+                                       struct ph_arena *arena);
 /* Returns who had ADDRESS at the Unix time AT_US. If nobody had it, that is the previous holder for a minute, and then the next one.
  * It is for records that keep their address and gain an id: their converters work in the first pass, and skip a record that has one. */
 struct ph_id ph_upgrade_holder_at(const struct ph_upgrade_ids *ids, struct ph_bytes address, uint64_t at_us,
@@ -47,5 +51,7 @@ ph_upgrade_converter ph_upgrade_ids_of_accounts, /* users, credentials, states a
     ph_upgrade_ids_of_mappings,                  /* mappings and rules */
     ph_upgrade_ids_of_scripts,                   /* the addresses in Sieve scripts */
     ph_upgrade_ids_of_logs;                      /* the queue, the audit log and the history */
+/* Ends the groups that have rights but no members, so that a later group of that name gets none. It runs after both passes. */
+ph_upgrade_converter ph_upgrade_end_empty_groups;
 
 #endif

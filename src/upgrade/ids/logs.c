@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Adds ids to queued mail, audit records and history lines. Each keeps its addresses and its time, so a repeated run finds the same ids.
- * A history line on another machine stays without one, and so counts as the first holder's. The events of JMAP submissions move
- * to their user's id.
+ * A history line on another machine stays without one, and so counts as the first holder's. The events of JMAP submissions and
+ * the sending counts move to their user's id.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -15,11 +15,13 @@
 
 #include "account/address.h"
 #include "admin/audit/audit.h"
+#include "base/array.h"
 #include "base/json.h"
 #include "base/local.h"
 #include "delivery/expand/holders.h"
 #include "delivery/resume.h"
 #include "queue/replace.h"
+#include "store/account/sent_count.h"
 #include "store/account/submission.h"
 #include "store/audit_record.h"
 #include "upgrade/ids/destinations.h"
@@ -136,6 +138,48 @@ static int move_submissions(struct ph_db *db, const struct ph_upgrade_move *move
         PH_TRY(ph_db_apply(db, &plan, err));
         after = events.list[events.count - 1].id;
     }
+}
+
+/* ---- Sending counts ---- */
+
+struct counts {
+    PH_ARRAY(struct ph_sent_count) list;
+};
+
+static void counts_fini(struct counts *counts)
+{
+    ph_array_fini(&counts->list);
+}
+
+static void add_count(const struct ph_sent_count *row, void *ctx)
+{
+    if (row->recipients > 0) {
+        ph_array_push(&((struct counts *)ctx)->list, *row);
+    }
+}
+
+/* On SQLite a count only rises, and on Cassandra it is never deleted. So the old one is both set to 0 and deleted. */
+static int move_counts(struct ph_db *db, const struct ph_upgrade_move *move, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL(counts_fini) struct counts counts = {0};
+    const char *from = ph_arena_strdup(&arena, move->from.text);
+    const char *to = ph_arena_strdup(&arena, move->to.text);
+    struct ph_plan plan;
+    PH_TRY(ph_store_sent_count_list(db, from, 0, add_count, &counts, err));
+    for (size_t i = 0; i < counts.list.count; i++) {
+        struct ph_sent_count *row = &counts.list.items[i];
+        ph_plan_init(&plan, &arena);
+        ph_store_sent_count_set(&plan, to, row);
+        PH_TRY(ph_db_apply(db, &plan, err));
+        row->recipients = 0;
+        ph_plan_init(&plan, &arena);
+        ph_store_sent_count_set(&plan, from, row);
+        PH_TRY(ph_db_apply(db, &plan, err));
+    }
+    ph_plan_init(&plan, &arena);
+    ph_store_sent_count_expire(&plan, from, UINT32_MAX);
+    return counts.list.count > 0 ? ph_db_apply(db, &plan, err) : PH_OK;
 }
 
 /* ---- The audit log ---- */
@@ -346,6 +390,7 @@ int ph_upgrade_ids_of_logs(const struct ph_upgrade_ids *ids, struct ph_error *er
     const struct ph_admin *admin = ids->upgrade->admin;
     for (size_t i = 0; i < ids->move_count; i++) {
         PH_TRY(move_submissions(admin->db, &ids->moves[i], err));
+        PH_TRY(move_counts(admin->db, &ids->moves[i], err));
     }
     if (!ids->is_first_pass || !ph_holders_have_changed(admin->accounts) ||
         ph_db_traits(admin->db)->is_shared) {

@@ -22,7 +22,6 @@
 #include "mailbox/owner.h"
 #include "mailbox/replica.h"
 #include "mailbox/tree/catalog.h"
-#include "store/account/user.h"
 #include "store/cluster/deletion.h"
 #include "store/cluster/walk.h"
 #include "store/mailbox/annotation.h"
@@ -103,23 +102,13 @@ static struct ph_id first_form(const struct converting *c, struct ph_id owner, s
 }
 
 /* Finds who gets the mailboxes of OWNER. Those under an address that a rename has left without a user are the renamed account's. */
-static int find_target(const struct converting *c, struct ph_id owner, struct ph_arena *arena,
-                       struct ph_id *out_target)
+static struct ph_id target_of(const struct converting *c, struct ph_id owner, struct ph_arena *arena)
 {
     struct ph_account_states *states = c->ids->states;
-    const struct ph_address_row row = ph_address_row(states, ph_hidden_account(owner).text);
-    *out_target = converted(c->ids, owner, arena);
-    if (!c->ids->is_first_pass || !ph_id_is_current(states, row.previous) ||
-        !ph_id_eq(ph_hidden_account(*out_target), row.id) ||
-        ph_account_state_view(states, PH_ACCOUNT_SEED, row.id.text).len > 0) {
-        return PH_OK;
-    }
-    struct ph_error cause = {0};
-    const int result = ph_store_user_check(c->db, row.id, &cause);
-    if (result == PH_ENOTFOUND) {
-        *out_target = first_form(c, owner, row.previous, arena);
-    }
-    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(c->err, result, "%s", cause.text);
+    const struct ph_id previous = ph_address_row(states, ph_hidden_account(owner).text).previous;
+    const bool is_joining = c->ids->is_first_pass && ph_id_is_current(states, previous) &&
+                            !ph_id_is_current(states, ph_hidden_account(final_form(c, owner, arena)));
+    return is_joining ? first_form(c, owner, previous, arena) : converted(c->ids, owner, arena);
 }
 
 /* Returns 1 if the catalog of USER has the mailbox ID. */
@@ -260,8 +249,7 @@ static int move_all_paths(const struct converting *c, bool are_joining)
         PH_LOCAL_ARENA(arena);
         const struct ph_id from =
             ph_hidden_user(c->ids->moves[i / SUFFIX_COUNT].from, suffixes[i % SUFFIX_COUNT], &arena);
-        struct ph_id to;
-        PH_TRY(find_target(c, from, &arena, &to));
+        const struct ph_id to = target_of(c, from, &arena);
         if (ph_id_eq(to, converted(c->ids, from, &arena)) != are_joining) {
             PH_TRY(move_paths(c, from, to));
         }
@@ -313,10 +301,8 @@ static int find_owner(const struct converting *c, const struct own_row *own, str
         return PH_OK;
     }
     const struct ph_id holder = ph_upgrade_holder_at(c->ids, address, own->written_us, arena);
-    if (ph_id_eq(holder, ph_id_of(c->ids->states, address))) {
-        return find_target(c, user, arena, out_owner);
-    }
-    *out_owner = first_form(c, user, holder, arena);
+    *out_owner = ph_id_eq(holder, ph_id_of(c->ids->states, address)) ? target_of(c, user, arena)
+                                                                     : first_form(c, user, holder, arena);
     return PH_OK;
 }
 
@@ -521,9 +507,8 @@ static int drop_derived(const struct converting *c, const struct ph_upgrade_move
 {
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    struct ph_id to;
+    const struct ph_id to = target_of(c, move->from, &arena);
     ph_plan_init(&plan, &arena);
-    PH_TRY(find_target(c, move->from, &arena, &to));
     ph_change_log_remove(c->mailboxes, move->from, &plan);
     for (size_t i = 0; i < SUFFIX_COUNT; i++) {
         const struct ph_id owner = ph_hidden_user(move->from, suffixes[i], &arena);

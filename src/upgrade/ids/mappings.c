@@ -5,7 +5,6 @@
  */
 #include "account/address.h"
 #include "account/authors.h"
-#include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "account/mapping/holders.h"
 #include "account/mapping/james_mappings.h"
@@ -113,7 +112,7 @@ static struct ph_bytes convert_target(const struct conversion *c, struct ph_byte
     struct ph_bytes canonical;
     const bool is_address = c->ids->is_first_pass && ph_id_first_address(target).len == target.len &&
                             ph_address_canonical(target, arena, &canonical, NULL) == PH_OK;
-    return target.len == 0 ? target : ph_upgrade_id_text(c->ids, is_address ? canonical : target, arena);
+    return target.len == 0 ? target : ph_upgrade_holder_text(c->ids, is_address ? canonical : target, arena);
 }
 
 static int convert_rows(const struct conversion *c)
@@ -121,8 +120,14 @@ static int convert_rows(const struct conversion *c)
     for (size_t i = 0; i < c->rows.count; i++) {
         PH_LOCAL_ARENA(arena);
         const struct ph_mapping_row *row = &c->rows.items[i];
-        PH_TRY(replace_row(c, row, ph_upgrade_id_text(c->ids, source_of(row, &arena), &arena),
-                           convert_target(c, target_of(row), &arena), &arena));
+        const struct ph_bytes old = source_of(row, &arena);
+        const struct ph_bytes source =
+            (is_forward(row) ? ph_upgrade_id_text : ph_upgrade_holder_text)(c->ids, old, &arena);
+        const struct ph_bytes target = convert_target(c, target_of(row), &arena);
+        /* In an unfinished rename, one name may be an alias of the other. */
+        const bool joins_names = ph_bytes_starts(row->mapping, PH_BYTES("alias:")) &&
+                                 ph_bytes_eq(source, target) && !ph_bytes_ieq(old, target_of(row));
+        PH_TRY(joins_names ? set_row(c, row, false) : replace_row(c, row, source, target, &arena));
     }
     return PH_OK;
 }
@@ -168,7 +173,7 @@ static struct ph_bytes convert_term(const struct conversion *c, const struct ph_
                    : account;
     }
     if (ph_bytes_starts(term, PH_BYTES("g:"))) {
-        return ph_term_group(ph_id_stored(ph_upgrade_id_text(c->ids, rest, c->arena)), c->arena);
+        return ph_term_group(ph_id_stored(ph_upgrade_holder_text(c->ids, rest, c->arena)), c->arena);
     }
     /* The prefix of a HOLDER shows that it is converted, so it needs no mark. */
     return takes_holder(type, rule, part) && !ph_term_is_holder(term) && ph_domain_of(term).len > 0 &&
@@ -306,7 +311,7 @@ static bool has_route(const struct survey *survey, struct ph_bytes subject, stru
 static int check_name(const struct survey *survey, struct ph_bytes address, struct ph_arena *arena)
 {
     const struct conversion *c = survey->c;
-    const struct ph_bytes text = ph_upgrade_id_text(c->ids, address, arena);
+    const struct ph_bytes text = ph_upgrade_holder_text(c->ids, address, arena);
     return json_object_getn(survey->sources, (const char *)text.ptr, text.len) != NULL ||
                    has_route(survey, ph_term_holder(ph_id_of(c->ids->states, address), arena), arena)
                ? PH_OK
@@ -356,8 +361,7 @@ static int report_row(const struct survey *survey, const struct ph_mapping_row *
             c->ids->upgrade->report, "the %s %s leads to %s, which does not exist%s",
             ph_arena_strdup(&arena, ph_bytes_first(row->mapping, ph_bytes_find(row->mapping, ':'))),
             ph_arena_strdup(&arena, ph_id_first_address(source_of(row, &arena))),
-            ph_arena_strdup(&arena, target),
-            ph_directory_client(c->admin->accounts) != NULL ? " unless the directory has it" : "");
+            ph_arena_strdup(&arena, target), c->ids->has_directory ? " unless the directory has it" : "");
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
@@ -370,7 +374,7 @@ static int report_targets(const struct conversion *c)
     for (size_t i = 0; i < c->rows.count; i++) {
         PH_LOCAL_ARENA(arena);
         const struct ph_mapping_row *row = &c->rows.items[i];
-        const struct ph_bytes source = ph_upgrade_id_text(c->ids, source_of(row, &arena), &arena);
+        const struct ph_bytes source = ph_upgrade_holder_text(c->ids, source_of(row, &arena), &arena);
         struct ph_bytes domain = {0};
         if (source.ptr[0] == '@' &&
             ph_james_mapping_parse(row->mapping, &domain) == PH_JAMES_MAPPING_DOMAIN) {

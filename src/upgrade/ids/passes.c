@@ -6,6 +6,7 @@
 #include "admin/core/operations.h"
 #include "base/array.h"
 #include "base/local.h"
+#include "store/account/directory_link.h"
 #include "upgrade/ids/table.h"
 
 /* Ends the first pass's form of an id that looks like an address. */
@@ -25,6 +26,15 @@ struct ph_bytes ph_upgrade_id_text(const struct ph_upgrade_ids *ids, struct ph_b
     return ph_id_first_address(id).len < id.len
                ? id
                : ph_bytes_str(ph_arena_printf(arena, "%s" MARK, ph_arena_strdup(arena, id)));
+}
+
+struct ph_bytes ph_upgrade_holder_text(const struct ph_upgrade_ids *ids, struct ph_bytes text,
+                                       struct ph_arena *arena)
+{
+    const struct ph_id account = ph_id_stored(ph_upgrade_state(ids, PH_UPGRADE_TARGET, text, arena));
+    return ids->is_first_pass && ph_id_is_set(account) && !ph_id_is_current(ids->states, account)
+               ? ph_id_of(ids->states, text).text
+               : ph_upgrade_id_text(ids, text, arena);
 }
 
 struct moves {
@@ -81,14 +91,20 @@ static int record_pass(const struct ph_upgrade_ids *ids, struct ph_bytes pass, s
     return ph_db_apply(ids->upgrade->admin->db, &plan, err);
 }
 
+/* On SQLite, the store does not say whether the old name was to become an alias. It becomes one, so that no mail is refused. */
 static int complete_rename(const struct ph_upgrade_ids *ids, int state, struct ph_bytes from,
                            struct ph_bytes to, struct ph_plan *plan, struct ph_error *err)
 {
     const struct ph_mapping alias = {from, to, PH_MAPPING_ALIAS};
     int result = PH_OK;
     if (ph_upgrade_rename_has_begun(ids, from, to) &&
-        !ph_bytes_eq(ph_upgrade_state(ids, PH_OLD_MOVING_ALIAS, from, plan->arena), PH_BYTES("no"))) {
-        result = ph_mapping_add(ids->upgrade->admin->accounts, &alias, err);
+        ph_upgrade_state(ids, PH_OLD_RENAMED, from, plan->arena).len == 0) {
+        const bool has_alias =
+            !ph_bytes_eq(ph_upgrade_state(ids, PH_OLD_MOVING_ALIAS, from, plan->arena), PH_BYTES("no"));
+        ph_upgrade_say(ids->upgrade->report, "the interrupted rename of %s to %s is complete%s",
+                       ph_arena_strdup(plan->arena, from), ph_arena_strdup(plan->arena, to),
+                       has_alias ? ", and the old name is an alias" : "");
+        result = has_alias ? ph_mapping_add(ids->upgrade->admin->accounts, &alias, err) : PH_OK;
     }
     ph_upgrade_set_state(ids, plan, state, from, PH_BYTES(""));
     return result == PH_ECONFLICT ? PH_OK : result;
@@ -106,14 +122,27 @@ static int remove_state(const struct ph_upgrade_ids *ids, int state, struct ph_b
     return PH_OK;
 }
 
+static int stop_at_link(struct ph_bytes entry, struct ph_id user, void *ctx)
+{
+    (void)entry;
+    (void)user;
+    (void)ctx;
+    return 1;
+}
+
 int ph_upgrade_to_ids(const struct ph_upgrade *upgrade, struct ph_error *err)
 {
     static const int old_states[] = {PH_OLD_MOVING_FROM, PH_OLD_MOVING_ALIAS, PH_OLD_SALT,
-                                     PH_OLD_HOLDERS,     PH_DOMAIN_RENAMED,   PH_DOMAIN_TENURE,
+                                     PH_OLD_HOLDERS,     PH_OLD_RENAMED,      PH_OLD_REMOVED,
                                      PH_UPGRADE_TARGET};
-    const struct ph_upgrade_ids ids = {.upgrade = upgrade,
-                                       .states = ph_accounts_states(upgrade->admin->accounts)};
+    struct ph_upgrade_ids ids = {.upgrade = upgrade, .states = ph_accounts_states(upgrade->admin->accounts)};
     PH_LOCAL_ARENA(arena);
+    /* A backup is converted without its configuration. */
+    const int linked = upgrade->has_directory ? 1
+                                              : ph_store_directory_link_each(upgrade->admin->db, &arena,
+                                                                             stop_at_link, NULL, err);
+    PH_TRY(linked == 1 ? PH_OK : linked);
+    ids.has_directory = linked == 1;
     uint64_t pass = 0;
     (void)ph_bytes_to_u64(ph_upgrade_state(&ids, PH_UPGRADE_TARGET, PH_BYTES(PH_UPGRADE_PASS), &arena),
                           &pass);
@@ -131,6 +160,7 @@ int ph_upgrade_to_ids(const struct ph_upgrade *upgrade, struct ph_error *err)
     }
     ph_accounts_clear_cache(upgrade->admin->accounts);
     PH_TRY(ph_upgrade_each_state(&ids, PH_OLD_MOVING_TO, complete_rename, err));
+    PH_TRY(ph_upgrade_end_empty_groups(&ids, err));
     for (size_t i = 0; i < sizeof old_states / sizeof old_states[0]; i++) {
         PH_TRY(ph_upgrade_each_state(&ids, old_states[i], remove_state, err));
     }

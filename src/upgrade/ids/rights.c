@@ -61,6 +61,14 @@ static struct ph_bytes holder_in(struct ph_bytes identifier)
     return holder;
 }
 
+static struct ph_bytes convert_holder(const struct conversion *c, struct ph_bytes identifier,
+                                      struct ph_arena *arena)
+{
+    struct ph_bytes group;
+    return ph_acl_is_group(identifier, &group) ? ph_upgrade_holder_text(c->ids, group, arena)
+                                               : ph_upgrade_id_text(c->ids, holder_in(identifier), arena);
+}
+
 /* An entry that is already at TO is written again, because a killed run may not have written its row of the index. */
 static int move_entry(const struct conversion *c, const struct ph_uuid *mailbox, const struct ph_acl_row *old,
                       struct ph_bytes to)
@@ -107,7 +115,7 @@ static int report_if_unknown(const struct conversion *c, const struct ph_mailbox
                              struct ph_bytes identifier, struct ph_arena *arena)
 {
     const struct ph_bytes holder = holder_in(identifier);
-    const struct ph_bytes id = ph_upgrade_id_text(c->ids, holder, arena);
+    const struct ph_bytes id = convert_holder(c, identifier, arena);
     struct ph_bytes group;
     const bool is_group = ph_acl_is_group(identifier, &group);
     if (ph_bytes_find(holder, '@') == holder.len) {
@@ -139,7 +147,7 @@ static int convert_acl(const struct ph_mailbox *mailbox, void *ctx)
     for (size_t i = 0; i < acl.rows.count; i++) {
         const struct ph_acl_row *row = &acl.rows.items[i];
         const struct ph_bytes holder = holder_in(row->identifier);
-        const struct ph_bytes id = ph_upgrade_id_text(c->ids, holder, &acl.arena);
+        const struct ph_bytes id = convert_holder(c, row->identifier, &acl.arena);
         if (c->ids->is_first_pass && mailbox->name.len > 0) {
             PH_TRY(report_if_unknown(c, mailbox, row->identifier, &acl.arena));
         }

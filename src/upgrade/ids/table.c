@@ -7,8 +7,7 @@
 #include "admin/core/operations.h"
 #include "base/array.h"
 #include "base/local.h"
-#include "mailbox/owner.h"
-#include "store/account/mapping.h"
+#include "delivery/expand/holders.h"
 #include "store/account/user.h"
 
 /* ---- States ---- */
@@ -178,34 +177,21 @@ static int add_row(const struct ph_upgrade_ids *ids, int state, struct ph_bytes 
     return PH_OK;
 }
 
-static int note_alias(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
+/* What an unfinished removal or a late write has left under a vacant name must not pass to the next user. It goes to the removed
+ * account, or else to an id that nobody had. Returns nothing if NAME is in use. */
+static struct ph_bytes heir_of(const struct ph_upgrade_ids *ids, struct ph_bytes name, bool has_user,
+                               struct ph_arena *arena)
 {
-    (void)arena;
-    *(bool *)ctx |= !ph_bytes_starts(row->mapping, PH_BYTES("forward:"));
-    return PH_OK;
-}
-
-/* What an unfinished removal or a late write has left under a vacant name belongs to the removed account, and not to the next one. */
-static int find_leftovers(const struct ph_upgrade_ids *ids, struct ph_bytes name, bool has_user,
-                          struct ph_arena *arena, bool *out_is_left_over, struct ph_error *err)
-{
-    const struct ph_admin *admin = ids->upgrade->admin;
     const struct ph_id previous = ph_address_row(ids->states, name).previous;
     struct holders holders;
     read_holders(ids, name, arena, &holders);
-    if (!holders.is_vacant || !ph_id_is_set(previous) || ph_id_is_current(ids->states, previous)) {
-        return PH_OK;
+    if (!holders.is_vacant ||
+        (has_user && ph_upgrade_state(ids, PH_ACCOUNT_REMOVING, name, arena).len == 0)) {
+        return PH_BYTES("");
     }
-    *out_is_left_over = ph_upgrade_state(ids, PH_ACCOUNT_REMOVING, name, arena).len > 0;
-    if (*out_is_left_over || has_user) {
-        return PH_OK;
-    }
-    bool has_alias = false;
-    PH_TRY(ph_store_mapping_each(admin->db, name, note_alias, &has_alias, err));
-    const int result =
-        has_alias ? PH_OK : ph_user_check_no_mailboxes(admin->mailboxes, ph_id_stored(name), err);
-    *out_is_left_over = result == PH_ECONFLICT;
-    return *out_is_left_over ? PH_OK : result;
+    return ph_id_is_set(previous) && !ph_id_is_current(ids->states, previous)
+               ? previous.text
+               : ph_holder_ended(name, arena).text;
 }
 
 static int add_target(const struct ph_upgrade_ids *ids, int state, struct ph_bytes name,
@@ -222,10 +208,9 @@ static int add_target(const struct ph_upgrade_ids *ids, int state, struct ph_byt
     }
     const int found = ph_store_user_check(ids->upgrade->admin->db, first, err);
     PH_TRY(found == PH_ENOTFOUND ? PH_OK : found);
-    bool is_left_over = false;
-    PH_TRY(find_leftovers(ids, name, found == PH_OK, plan->arena, &is_left_over, err));
-    ph_upgrade_set_state(ids, plan, PH_UPGRADE_TARGET, name, is_left_over ? row.previous.text : row.id.text);
-    if (found == PH_OK && !is_left_over) {
+    const struct ph_bytes heir = heir_of(ids, name, found == PH_OK, plan->arena);
+    ph_upgrade_set_state(ids, plan, PH_UPGRADE_TARGET, name, heir.len > 0 ? heir : row.id.text);
+    if (found == PH_OK && heir.len == 0) {
         set_seed(ids, plan, row.id.text, name);
     }
     /* A restore can bring back the first holder, whose seed this account has taken. */

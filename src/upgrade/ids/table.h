@@ -14,6 +14,8 @@ enum ph_old_state {
         'j', /* of the old name in an unfinished rename: "no" if it does not become an alias */
     PH_OLD_MOVING_TO = 'm',
     PH_OLD_MOVING_FROM = 'n',
+    PH_OLD_RENAMED = 'r', /* of the old name, once it has no user and its alias is settled */
+    PH_OLD_REMOVED = 'v',
     PH_UPGRADE_TARGET =
         '0', /* of a name whose rows move: their id. That of PH_UPGRADE_PASS is the pass to run */
 };
