@@ -18,6 +18,7 @@
 #include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/domain_settings.h"
+#include "account/unclaimed.h"
 #include "base/array.h"
 #include "base/local.h"
 
@@ -96,6 +97,22 @@ bool ph_id_survives(struct ph_account_states *states, struct ph_id id, uint64_t 
     const struct ph_address_row row = row_of(states, id);
     return ph_id_is_set(id) && ph_id_eq(row.id, id) &&
            (!ph_id_eq(row.previous, id) || made_us >= row.since_us);
+}
+
+uint64_t ph_id_made_us(struct ph_id id)
+{
+    uint64_t time_us = 0;
+    return ph_bytes_to_u64(ph_bytes_from(id.text, ph_id_first_address(id.text).len + 1), &time_us) ? time_us
+                                                                                                   : 0;
+}
+
+bool ph_id_has_ended(struct ph_account_states *states, struct ph_id id)
+{
+    const struct ph_address_row row = row_of(states, id);
+    const uint64_t made_us = ph_id_made_us(id);
+    const bool is_replaced = ph_id_eq(row.previous, id) || made_us < ph_id_made_us(row.id) ||
+                             (ph_id_is_set(row.previous) && made_us < row.since_us);
+    return is_replaced && !ph_id_eq(row.id, id) && !ph_user_is_unclaimed(states, id);
 }
 
 struct ph_bytes ph_address_row_format(struct ph_address_row row, struct ph_arena *arena)
@@ -252,9 +269,7 @@ struct ph_id ph_id_new(struct ph_accounts *accounts, struct ph_bytes address, st
     if (accounts->is_shared_with_james) {
         return ph_id_stored(address);
     }
-    const struct ph_bytes present = ph_user_id(accounts, address).text;
-    uint64_t last = 0;
-    (void)ph_bytes_to_u64(ph_bytes_from(present, ph_id_first_address(present).len + 1), &last);
+    const uint64_t last = ph_id_made_us(ph_user_id(accounts, address));
     const uint64_t time_us = next_time_us(accounts, address);
     return ph_id_stored(
         ph_bytes_str(ph_arena_printf(arena, "%s#%llu", ph_arena_strdup(arena, address),

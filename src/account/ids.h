@@ -25,6 +25,11 @@ struct ph_bytes ph_id_address(struct ph_account_states *states, struct ph_id id)
 bool ph_id_is_current(struct ph_account_states *states, struct ph_id id);
 /* The same for an id in a record that was made at the Unix time MADE_US. It also notices a removal in a keyspace shared with James. */
 bool ph_id_survives(struct ph_account_states *states, struct ph_id id, uint64_t made_us);
+/* Reports whether the end of ID is on record. An id that is not current may also be one that this process has not learned yet, or one of
+ * two rivals for an address (account/unclaimed.h). So only this justifies a deletion. */
+bool ph_id_has_ended(struct ph_account_states *states, struct ph_id id);
+/* Returns the Unix time in ID, or 0 for the first id of an address. */
+uint64_t ph_id_made_us(struct ph_id id);
 
 /* The first three, for callers that have the accounts. */
 struct ph_id ph_user_id(struct ph_accounts *accounts, struct ph_bytes address);

@@ -43,17 +43,9 @@ struct ph_uuid ph_mailbox_derive_id(const struct ph_mailboxes *mailboxes, struct
     return ph_uuid_from_name(name_space, ph_buf_view(&owner), name);
 }
 
-/* An id that is newer than the row of its address has not been learned yet. One of two rivals for an address keeps its mail. */
 bool ph_owner_has_ended(const struct ph_mailboxes *mailboxes, struct ph_id user)
 {
-    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    const struct ph_id account = ph_hidden_account(user);
-    const struct ph_bytes address = ph_id_address(states, account);
-    const struct ph_address_row row = ph_address_row(states, address);
-    uint64_t made_us = 0;
-    (void)ph_bytes_to_u64(ph_bytes_from(account.text, ph_id_first_address(account.text).len + 1), &made_us);
-    return !ph_id_eq(row.id, account) && (ph_id_eq(row.previous, account) || made_us < row.since_us) &&
-           ph_unclaimed_list(states, address, NULL, NULL) == 0;
+    return ph_id_has_ended(ph_mailboxes_account_states(mailboxes), ph_hidden_account(user));
 }
 
 int ph_mailbox_check_current(const struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)

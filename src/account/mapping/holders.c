@@ -11,6 +11,7 @@
 #include "account/withdrawn.h"
 #include "base/array.h"
 #include "base/local.h"
+#include "store/account/user.h"
 
 enum { DOMAIN_ALIASES_MAX = 16 }; /* of one chain, which may be a cycle */
 
@@ -190,6 +191,25 @@ static int remove_reference(const struct ph_mapping_row *row, struct ph_arena *a
     return PH_OK;
 }
 
+/* An alias ends without a claim on its name, so a server that was frozen could take the address from a user who has it by now. A user
+ * gets an address only when its row is older than PH_ACCOUNT_FRESH_MS, so the write must follow a poll within that time. */
+static int end_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
+{
+    _Atomic uint64_t deadline_us =
+        ph_mono_us(accounts->options.clock) + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000));
+    PH_TRY(ph_account_states_poll(accounts->states, err));
+    int result = ph_store_user_check(accounts->db, id, err);
+    if (result != PH_ENOTFOUND) {
+        return result != PH_OK ? result
+                               : ph_fail(err, PH_EBUSY, "the address has become a user's: try again");
+    }
+    const _Atomic uint64_t *outer = ph_db_set_lease(&deadline_us);
+    deadline_us = outer != NULL && *outer < deadline_us ? *outer : deadline_us;
+    result = ph_id_end(accounts, id, err);
+    (void)ph_db_set_lease(outer);
+    return result;
+}
+
 /* The note tells `apply` that it was no user who gave up the address. */
 static int end_one(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
@@ -197,7 +217,8 @@ static int end_one(struct ph_accounts *accounts, struct ph_id id, struct ph_erro
         return PH_OK;
     }
     struct ph_granted alias = {PH_RECORD_ALIASES, ph_user_name(accounts, id), PH_BYTES("")};
-    PH_TRY(ph_id_end(accounts, id, err));
+    const bool has_rivals = !ph_db_traits(accounts->db)->is_local && !accounts->is_shared_with_james;
+    PH_TRY((has_rivals ? end_unclaimed : ph_id_end)(accounts, id, err));
     alias.withdrawn_us = ph_address_row(accounts->states, alias.subject).since_us;
     return ph_withdrawn_note(accounts, &alias, err);
 }
@@ -290,6 +311,14 @@ struct redirection {
     struct ph_error *err;
 };
 
+/* Writes cross the link in any order, so a row that replaces another must be in every datacenter first. */
+static int add_everywhere(struct ph_accounts *accounts, struct ph_id source, struct ph_bytes text,
+                          struct ph_error *err)
+{
+    PH_TRY(ph_mapping_set_row(accounts, source, text, true, err));
+    return ph_mapping_replicate(accounts, source, err);
+}
+
 static int redirect_row(const struct ph_mapping_row *row, struct ph_arena *arena, void *ctx)
 {
     const struct redirection *r = ctx;
@@ -308,8 +337,8 @@ static int redirect_row(const struct ph_mapping_row *row, struct ph_arena *arena
         ph_arena_strdup(arena, subaddress), ph_arena_strdup(arena, ph_domain_of(base)));
     const struct ph_bytes reference = ph_reference_of(r->accounts, ph_bytes_str(address), base, arena);
     if (mapping.type == PH_MAPPING_FORWARD || !ph_id_eq(mapping.source_id, r->to)) {
-        PH_TRY(ph_mapping_set_row(r->accounts, mapping.source_id,
-                                  ph_mapping_text(mapping.type, reference, arena), true, r->err));
+        PH_TRY(add_everywhere(r->accounts, mapping.source_id, ph_mapping_text(mapping.type, reference, arena),
+                              r->err));
     }
     return ph_mapping_set_row(r->accounts, mapping.source_id, row->mapping, false, r->err);
 }
@@ -363,8 +392,7 @@ int ph_mappings_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_
     }
     PH_TRY(redirect(accounts, to, id, err));
     PH_TRY(keeps_old_address
-               ? ph_mapping_set_row(accounts, successor, ph_mapping_text(PH_MAPPING_ALIAS, id.text, &arena),
-                                    true, err)
+               ? add_everywhere(accounts, successor, ph_mapping_text(PH_MAPPING_ALIAS, id.text, &arena), err)
                : PH_OK);
     PH_TRY(ph_id_rename(accounts, id, to, successor, err));
     if (ph_account_state_get(accounts->states, PH_ACCOUNT_ATTACHED, id.text, NULL, NULL)) {
@@ -372,6 +400,14 @@ int ph_mappings_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_
         PH_TRY(ph_address_attach(accounts, to, PH_NO_ID, err));
         PH_TRY(ph_address_attach_to_user(accounts, to, err));
     }
-    return ph_store_mapping_each(accounts->db, replaced.text, remove_row,
-                                 &(struct ending){accounts, .err = err}, err);
+    return PH_OK;
+}
+
+int ph_mappings_forget_replaced(struct ph_accounts *accounts, struct ph_bytes address, struct ph_error *err)
+{
+    const struct ph_id replaced = ph_address_row(accounts->states, address).previous;
+    return ph_id_is_set(replaced) && ph_id_has_ended(accounts->states, replaced)
+               ? ph_store_mapping_each(accounts->db, replaced.text, remove_row,
+                                       &(struct ending){accounts, .err = err}, err)
+               : PH_OK;
 }

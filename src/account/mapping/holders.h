@@ -25,6 +25,9 @@ int ph_address_attach_to_user(struct ph_accounts *accounts, struct ph_bytes addr
  * With KEEPS_OLD_ADDRESS, the old address becomes an alias. After a failure, the rename has either happened or can be repeated. */
 int ph_mappings_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_bytes to,
                        bool keeps_old_address, struct ph_error *err) PH_MUST_USE;
+/* Deletes the alias that a rename to ADDRESS has replaced. A server needs it until it has learned of the rename. */
+int ph_mappings_forget_replaced(struct ph_accounts *accounts, struct ph_bytes address,
+                                struct ph_error *err) PH_MUST_USE;
 /* Ends the aliases and groups of DOMAIN, which has no users, and the mappings that lead to any of its addresses. It can be repeated. */
 int ph_mappings_remove_domain(struct ph_accounts *accounts, struct ph_bytes domain,
                               struct ph_error *err) PH_MUST_USE;

@@ -19,6 +19,8 @@ struct ph_bytes ph_mapping_text(enum ph_mapping_type type, struct ph_bytes refer
 /* Adds or removes one row, unless that is done already. */
 int ph_mapping_set_row(struct ph_accounts *accounts, struct ph_id source, struct ph_bytes text,
                        bool is_present, struct ph_error *err) PH_MUST_USE;
+/* Copies the rows of SOURCE to every datacenter that lacks them. */
+int ph_mapping_replicate(struct ph_accounts *accounts, struct ph_id source, struct ph_error *err) PH_MUST_USE;
 /* Reads from the store whether the alias or group SOURCE has lost all its targets, and nothing else holds its address. */
 int ph_mapping_is_vacant(struct ph_accounts *accounts, struct ph_id source, bool *out_is_vacant,
                          struct ph_error *err) PH_MUST_USE;

@@ -706,6 +706,14 @@ int ph_mapping_set_row(struct ph_accounts *accounts, struct ph_id source, struct
     return result == (is_present ? PH_ECONFLICT : PH_ENOTFOUND) ? PH_OK : result;
 }
 
+int ph_mapping_replicate(struct ph_accounts *accounts, struct ph_id source, struct ph_error *err)
+{
+    const struct ph_mapping_row row = row_of(source, PH_BYTES(""));
+    struct ph_value params[2];
+    const struct ph_db_read read = ph_store_mapping_read(row.user, row.domain, params);
+    return ph_db_may_lag(accounts->db) ? ph_db_replicate(accounts->db, &read, 1, err) : PH_OK;
+}
+
 static bool is_catch_all(const struct ph_mapping *mapping)
 {
     return is_domain(mapping->source) && !is_domain(mapping->target);
@@ -848,18 +856,6 @@ int ph_mapping_store(struct ph_accounts *accounts, const struct ph_mapping *mapp
 
 /* ---- Removing ---- */
 
-/* An id that is not current may also be one of which this server has not learned yet. Its number is then a later time. */
-static bool has_ended(struct ph_accounts *accounts, const struct ph_mapping *mapping)
-{
-    const struct ph_bytes text = mapping->target_id.text;
-    uint64_t made_us = 0;
-    if (mapping->target.len > 0) {
-        return false;
-    }
-    (void)ph_bytes_to_u64(ph_bytes_from(text, ph_id_first_address(text).len + 1), &made_us);
-    return made_us <= ph_address_row(accounts->states, ph_user_name(accounts, mapping->target_id)).since_us;
-}
-
 /* Reads the rows of a source from the store, no further than necessary, so that a series of removals stays linear. */
 struct survey {
     struct ph_accounts *accounts;
@@ -898,7 +894,8 @@ static int survey_row(struct ph_bytes text, void *ctx)
     const bool is_ours = ph_mapping_parse(survey->accounts, text, survey->arena, &stored);
     if (is_ours && survey->text.len == 0 && is_same(survey, &stored)) {
         survey->text = ph_arena_bytes(survey->arena, text);
-    } else if (!is_ours || !has_ended(survey->accounts, &stored)) {
+    } else if (!is_ours || stored.target.len > 0 ||
+               !ph_id_has_ended(survey->accounts->states, stored.target_id)) {
         survey->has_other = true;
     }
     return survey->has_other && (survey->text.len > 0 || !survey->needs_text) ? 1 : 0;
@@ -910,6 +907,19 @@ static int run_survey(struct survey *survey, struct ph_error *err)
     const int result =
         ph_store_mapping_get(survey->accounts->db, row.user, row.domain, survey_row, survey, err);
     return result > 0 ? PH_OK : result;
+}
+
+/* Another datacenter may just have added a target. While it does not respond, what this one has must do. */
+static int survey_before_ending(struct survey *survey, struct ph_error *err)
+{
+    PH_TRY(run_survey(survey, err));
+    if (survey->has_other || survey->wanted.type == PH_MAPPING_FORWARD ||
+        !ph_db_may_lag(survey->accounts->db) ||
+        ph_mapping_replicate(survey->accounts, survey->wanted.source_id, &(struct ph_error){0}) != PH_OK) {
+        return PH_OK;
+    }
+    survey->text = PH_BYTES("");
+    return run_survey(survey, err);
 }
 
 /* Reports whether the id of SOURCE must outlast its stored mappings. */
@@ -938,7 +948,7 @@ int ph_mapping_is_vacant(struct ph_accounts *accounts, struct ph_id source, bool
     struct survey survey = {accounts, &arena};
     bool is_held = true;
     (void)ph_mapping_set_source(accounts, source, &survey.wanted);
-    PH_TRY(run_survey(&survey, err));
+    PH_TRY(survey_before_ending(&survey, err));
     PH_TRY(survey.has_other ? PH_OK : has_other_holder(accounts, &survey.wanted, &arena, &is_held, err));
     *out_is_vacant = !is_held;
     return PH_OK;
@@ -968,7 +978,7 @@ static int remove_mapping(struct survey *survey, struct ph_error *err)
     struct ph_accounts *accounts = survey->accounts;
     const struct ph_id source = survey->wanted.source_id;
     bool is_held = survey->wanted.type == PH_MAPPING_FORWARD;
-    PH_TRY(run_survey(survey, err));
+    PH_TRY(survey_before_ending(survey, err));
     if (survey->has_other) {
         PH_TRY(remove_one_of_several(survey, err));
         return is_held ? PH_OK : end_if_vacant(accounts, source, err);

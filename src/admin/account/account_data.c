@@ -6,12 +6,14 @@
 #include "account/records.h"
 #include "account/unclaimed.h"
 #include "admin/account/account_authors.h"
+#include "admin/account/interrupted.h"
 #include "admin/account/rule_types.h"
 #include "auth/access.h"
 #include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "base/thread.h"
 #include "mailbox/owner.h"
+#include "store/account/created.h"
 #include "store/account/mapping.h"
 #include "store/account/user.h"
 
@@ -311,30 +313,25 @@ void ph_account_await_servers(const struct ph_admin *admin, uint64_t since_us)
     }
 }
 
-uint64_t ph_account_id_made_us(struct ph_id id)
-{
-    uint64_t time_us = 0;
-    return ph_bytes_to_u64(ph_bytes_from(id.text, ph_id_first_address(id.text).len + 1), &time_us) ? time_us
-                                                                                                   : 0;
-}
-
-/* An id is also not current if it is newer than the row of its address, or if a rival in another datacenter got that address too. */
 bool ph_account_has_ended(const struct ph_admin *admin, struct ph_id id)
 {
     struct ph_account_states *states = ph_accounts_states(admin->accounts);
-    const struct ph_bytes address = ph_id_address(states, id);
-    const struct ph_address_row row = ph_address_row(states, address);
-    const uint64_t made_us = ph_account_id_made_us(id);
-    const bool is_replaced = ph_id_eq(row.previous, id) || made_us < ph_account_id_made_us(row.id) ||
-                             (ph_id_is_set(row.previous) && made_us < row.since_us);
-    return is_replaced && !ph_id_eq(row.id, id) && ph_unclaimed_list(states, address, NULL, NULL) == 0 &&
+    return ph_id_has_ended(states, id) &&
            !ph_account_state_get(states, PH_ACCOUNT_REMOVING, id.text, NULL, NULL);
 }
 
-/* A row remains after an interrupted removal, or after a late change of the password. */
+/* A row remains after an interrupted removal, or after a late change of the password. In a cluster, the first has the state REMOVING,
+ * and the second has no time of creation. Any other row is that of an account whose address was overwritten during a link failure. */
 int ph_account_purge(const struct ph_account_job *job)
 {
-    const int found = ph_store_user_check(job->admin->db, job->user, job->err);
+    struct ph_db *db = job->admin->db;
+    int64_t created_us = 0;
+    const int found = ph_db_traits(db)->is_local
+                          ? ph_store_user_check(db, job->user, job->err)
+                          : ph_store_user_created(db, job->user, &created_us, job->err);
+    if (found == PH_OK && created_us != 0) {
+        return ph_interrupted_set_aside(job, ph_user_name(job->admin->accounts, job->user), job->user);
+    }
     if (found != PH_ENOTFOUND) {
         PH_TRY(found);
         PH_TRY(ph_account_clear(job, PH_ACCOUNT_REMOVE, NULL));
@@ -355,7 +352,7 @@ static int stop_at_mapping(const struct ph_mapping_row *row, struct ph_arena *ar
 static int end_unfinished_restore(const struct ph_account_job *job, struct ph_address_row row)
 {
     struct ph_accounts *accounts = job->admin->accounts;
-    if (ph_account_id_made_us(row.id) >= ph_account_id_made_us(row.previous) ||
+    if (ph_id_made_us(row.id) >= ph_id_made_us(row.previous) ||
         ph_account_state_has_subject(ph_accounts_states(accounts), PH_RULE_ROUTE,
                                      ph_term_holder(row.id, job->arena), PH_BYTES(""))) {
         return PH_OK;
@@ -386,8 +383,12 @@ int ph_account_prepare_name(const struct ph_account_job *job, struct ph_bytes ad
         return found;
     }
     PH_TRY(end_unfinished_restore(job, row));
-    row = ph_address_row(states, address);
-    ph_account_await_servers(job->admin, row.since_us);
+    /* Two servers can end one alias at the same time. */
+    do {
+        row = ph_address_row(states, address);
+        ph_account_await_servers(job->admin, row.since_us);
+        PH_TRY(ph_account_learn_changes(job->admin, job->err));
+    } while (!ph_id_eq(row.id, ph_id_of(states, address)));
     if (ph_account_has_ended(job->admin, row.previous)) {
         struct ph_error ignored = {0}; /* what stays leads nowhere, and `check` finds it */
         (void)!ph_account_purge(

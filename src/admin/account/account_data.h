@@ -51,11 +51,9 @@ int ph_account_clear_kind(const struct ph_account_job *job, int kind) PH_MUST_US
 /* Removes the whole account, with OUT as in ph_account_clear. The caller has claimed the name (admin/account/name_claim.h).
  * To complete an interrupted removal, the id may have ended. */
 int ph_account_remove(const struct ph_account_job *job, json_t *out) PH_MUST_USE;
-/* Returns the Unix time in ID, or 0 for the first id of an address. */
-uint64_t ph_account_id_made_us(struct ph_id id);
 /* Reports whether the end of ID is on record, and no removal of it is in progress. Does not block. */
 bool ph_account_has_ended(const struct ph_admin *admin, struct ph_id id);
-/* Deletes what is left under the id of the job, for which that is true. */
+/* Deletes what is left under the id of the job, for which that is true. An account that has only lost its address is set aside. */
 int ph_account_purge(const struct ph_account_job *job) PH_MUST_USE;
 /* Precedes giving ADDRESS to an account; the job's user is not used. If the address was given up, it waits until all servers know, and
  * tries to delete what they still stored for a removed holder. */

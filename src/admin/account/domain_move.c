@@ -370,6 +370,15 @@ static int move_addresses(const struct ph_domain_move *move)
                                       in_domain(mapping->source, move->to, job->arena), true, job->err));
         }
     }
+    if (old.list.count > 0) {
+        ph_account_await_servers(job->admin, ph_real_us(job->admin->clock));
+    }
+    for (size_t i = 0; i < old.list.count; i++) {
+        const struct ph_bytes source = old.list.items[i].source;
+        PH_TRY(source.ptr[0] == '@' ? PH_OK
+                                    : ph_mappings_forget_replaced(
+                                          accounts, in_domain(source, move->to, job->arena), job->err));
+    }
     old.list.count = 0;
     PH_TRY(ph_mapping_list(accounts, term_of(move->from, job->arena), keep_mapping, &old, job->err));
     for (size_t i = 0; i < old.list.count; i++) {

@@ -12,8 +12,7 @@
 
 /* ---- A name that two people were given ---- */
 
-/* Suspends USER, removes their password, and gives them another name than NAME. */
-static int set_aside(const struct ph_account_job *job, struct ph_bytes name, struct ph_id user)
+int ph_interrupted_set_aside(const struct ph_account_job *job, struct ph_bytes name, struct ph_id user)
 {
     enum { LOCAL_BYTES_MAX = 40 };
     struct ph_accounts *accounts = job->admin->accounts;
@@ -69,10 +68,10 @@ int ph_interrupted_settle_name(const struct ph_account_job *job, struct ph_bytes
     struct ph_id users[PH_UNCLAIMED_MAX];
     const size_t count = ph_unclaimed_list(ph_accounts_states(accounts), name, job->arena, rivals);
     size_t user_count = 0;
-    PH_TRY(count > 1 ? find_users(job, rivals, count, users, &user_count) : PH_OK);
+    PH_TRY(find_users(job, rivals, count, users, &user_count));
     for (size_t i = 0; i < user_count; i++) {
         if (ph_bytes_eq(ph_user_name(accounts, users[i]), name)) {
-            PH_TRY(user_count > 1 ? set_aside(job, name, users[i])
+            PH_TRY(user_count > 1 ? ph_interrupted_set_aside(job, name, users[i])
                                   : ph_id_rename(accounts, users[i], name, PH_NO_ID, job->err));
         }
     }

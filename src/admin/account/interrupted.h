@@ -16,5 +16,8 @@ int ph_interrupted_complete(const struct ph_admin *admin, struct ph_error *err) 
 /* The caller has claimed NAME, and the user of JOB is ignored. If several people were given it, each keeps their mail in a suspended account with another
  * name, and the name is free again. */
 int ph_interrupted_settle_name(const struct ph_account_job *job, struct ph_bytes name) PH_MUST_USE;
+/* Suspends USER, removes their password, and gives them another name than NAME. */
+int ph_interrupted_set_aside(const struct ph_account_job *job, struct ph_bytes name,
+                             struct ph_id user) PH_MUST_USE;
 
 #endif

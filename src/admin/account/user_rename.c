@@ -130,6 +130,9 @@ int ph_users_rename(const struct ph_admin *admin, const struct ph_user_renaming 
     if (r.changed_us != 0) {
         ph_account_await_servers(admin, r.changed_us);
     }
+    for (size_t i = 0; result == PH_OK && i < *out_done; i++) {
+        result = ph_mappings_forget_replaced(admin->accounts, users[i].to, err);
+    }
     return result;
 }
 

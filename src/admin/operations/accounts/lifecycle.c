@@ -74,7 +74,7 @@ static const struct ph_id *earlier_holders(struct ph_operation *op, struct ph_id
     struct ph_account_states *states = ph_accounts_states(accounts);
     const struct ph_bytes address = ph_op_address(op, user);
     const struct ph_address_row row = ph_address_row(states, address);
-    const uint64_t made_us = ph_account_id_made_us(user);
+    const uint64_t made_us = ph_id_made_us(user);
     *out_count = 0;
     if (row.since_us == 0 || (ph_grant_is_limited(op->request->grant) &&
                               made_us < ph_domain_tenure_start_us(accounts, ph_domain_of(address)))) {
@@ -92,7 +92,7 @@ static const struct ph_id *earlier_holders(struct ph_operation *op, struct ph_id
     }
     /* An id that USER's rename or restore has replaced never had a user. */
     const bool has_replaced = ph_account_state_get(states, PH_ACCOUNT_NAME, user.text, NULL, NULL) ||
-                              made_us < ph_account_id_made_us(row.previous);
+                              made_us < ph_id_made_us(row.previous);
     if (ph_id_is_set(row.previous) && !ph_id_eq(row.previous, user) && !has_replaced) {
         holders[(*out_count)++] = row.previous;
     }
