@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the live account of an old one. The step "account" (admin/operations/mail/recover.h) decides who is the same person. */
 #include "account/address.h"
+#include "account/domain_settings.h"
 #include "admin/account/account_restore.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/recovery-private.h"
@@ -136,16 +137,32 @@ int ph_recovery_provide(struct ph_recovery_run *run, struct ph_id id, struct ph_
 
 static int note_domain(struct ph_bytes domain, void *ctx)
 {
-    return json_array_append_new(ctx, json_stringn_nocheck((const char *)domain.ptr, domain.len));
+    return json_object_setn_new_nocheck(ctx, (const char *)domain.ptr, domain.len, json_true());
+}
+
+/* A salvage rebuilds a lost domain from the rows of its users, but those of renamed users name their first domain. */
+static int note_domains_of_renamed(struct ph_recovery_run *run, json_t *names)
+{
+    size_t count = 0;
+    const struct ph_renamed *renamed = ph_ids_renamed(run->states, PH_BYTES(""), run->arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        const int result = ph_store_user_check(run->old.db, renamed[i].id, run->err);
+        PH_TRY(result == PH_OK          ? note_domain(ph_domain_of(renamed[i].address), names)
+               : result == PH_ENOTFOUND ? PH_OK
+                                        : result);
+    }
+    return PH_OK;
 }
 
 int ph_recovery_domains(struct ph_recovery_run *run)
 {
-    json_auto_t *names = json_array();
+    json_auto_t *names = json_object();
     PH_TRY(ph_domain_list(run->recovery->old->accounts, note_domain, names, run->err));
-    for (size_t i = 0; !run->recovery->is_dry && i < json_array_size(names); i++) {
+    PH_TRY(note_domains_of_renamed(run, names));
+    for (void *at = json_object_iter(names); !run->recovery->is_dry && at != NULL;
+         at = json_object_iter_next(names, at)) {
         PH_TRY(ph_recovery_ask(run,
-                               json_pack("{s:s, s:O}", "step", "domain", "name", json_array_get(names, i)),
+                               json_pack("{s:s, s:s}", "step", "domain", "name", json_object_iter_key(at)),
                                NULL, NULL, NULL));
     }
     return PH_OK;

@@ -13,6 +13,7 @@
 #include "base/thread.h"
 #include "delivery/expand/holders.h"
 #include "delivery/filing/script_ids.h"
+#include "mailbox/separator.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
 
@@ -241,20 +242,25 @@ static bool has_redirect(const struct account *a, const char *name)
     return false;
 }
 
-/* Sets *REASON if ADDRESS has gone to another account since the script with REFERENCES was stored. */
-static int check_holder(struct account *a, struct ph_bytes address, struct ph_bytes references,
-                        const char **reason)
+/* Returns the holder that ADDRESS means in a script of the backup with REFERENCES. *OUT_NAME is the address that it had or has. */
+static struct ph_id meant_by(struct account *a, struct ph_bytes address, struct ph_bytes references,
+                             struct ph_bytes *out_name)
 {
     const struct ph_admin *backup = a->r->backup;
     const struct ph_holder_path path =
         ph_holder_path(backup->accounts, backup->subaddress_separator, address, &a->arena);
     struct ph_id meant = ph_script_ids_find(references, address);
     meant = ph_id_is_set(meant) ? meant : ph_holder_first(backup->accounts, &path);
-    if (path.count == 0) {
-        return PH_OK;
-    }
-    const struct ph_bytes name = path.list[path.count - 1];
-    meant = ph_id_is_set(meant) ? meant : ph_user_id(backup->accounts, name);
+    *out_name = path.count == 0 ? address : path.list[path.count - 1];
+    return ph_id_is_set(meant) ? meant : ph_user_id(backup->accounts, *out_name);
+}
+
+/* Sets *REASON if ADDRESS has gone to another account since the script with REFERENCES was stored. */
+static int check_holder(struct account *a, struct ph_bytes address, struct ph_bytes references,
+                        const char **reason)
+{
+    struct ph_bytes name;
+    const struct ph_id meant = meant_by(a, address, references, &name);
     struct ph_restore_holder holder = {0};
     const int result = ph_restore_locate(a->r, "user", ph_arena_strdup(&a->arena, name), &holder);
     const struct ph_bytes due = ph_bytes_str(holder.due);
@@ -267,7 +273,53 @@ static int check_holder(struct account *a, struct ph_bytes address, struct ph_by
     return ph_error_is_trouble(result) ? result : PH_OK;
 }
 
-/* A restored script counts as newly stored, so the delivery would not notice that its address has another holder or customer. */
+struct rebinding {
+    struct account *account;
+    struct ph_bytes references; /* of the backup */
+    int *result;
+};
+
+/* The backup's id stays, also if it has ended or is restored later. But a restored alias or group gets a new one, and an address that
+ * has had only one holder in the live store may be that of another site. */
+static struct ph_id live_holder(const struct ph_script_binding *binding, struct ph_bytes address,
+                                struct ph_arena *arena)
+{
+    const struct rebinding *b = binding->ctx;
+    struct ph_restore *r = b->account->r;
+    struct ph_restore_holder holder = {0};
+    struct ph_bytes name;
+    const struct ph_id meant = meant_by(b->account, address, b->references, &name);
+    const char *text = ph_arena_strdup(arena, name);
+    if (*b->result != PH_OK || !ph_user_is_current(r->backup->accounts, meant)) {
+        return meant;
+    }
+    const int found = ph_store_user_check(r->backup->db, meant, r->err);
+    const int result = ph_error_is_trouble(found) ? found : ph_restore_locate(r, "user", text, &holder);
+    *b->result = ph_error_is_trouble(result) ? result : PH_OK;
+    const struct ph_bytes due = ph_bytes_str(holder.due);
+    const bool is_first = ph_bytes_eq(due, name);
+    const bool takes_due =
+        found == PH_OK ? is_first && holder.user != NULL : is_first || ph_restore_is_in_domain(r, text);
+    return result == PH_OK && takes_due ? ph_id_stored(due) : meant;
+}
+
+/* Replaces *REFERENCES, those of the script TEXT in the backup, with the ones for the live store. */
+static int rebind(struct account *a, struct ph_bytes text, struct ph_bytes *references)
+{
+    const struct ph_admin *backup = a->r->backup;
+    struct ph_sieve_script *script = NULL;
+    struct ph_sieve_diagnostic diagnostic;
+    int result = PH_OK;
+    const struct ph_script_binding binding = {ph_real_us(backup->clock),
+                                              ph_mailboxes_separator(backup->mailboxes), live_holder,
+                                              &(struct rebinding){a, *references, &result}};
+    (void)!ph_sieve_compile(text, &script, &diagnostic);
+    *references = ph_script_ids_for(&binding, script, &a->arena);
+    ph_sieve_script_unref(&script);
+    return result;
+}
+
+/* A restored script counts as newly stored, so the delivery would not notice that its address has another customer. */
 static int check_redirects(struct account *a, const struct ph_script_info *script, struct ph_bytes references,
                            const char **reason)
 {
@@ -358,7 +410,9 @@ static int restore_scripts(struct account *a)
             continue;
         }
         const bool activates = list.items[i].is_active && owner.reason == NULL;
-        result = receiver.script(receiver.ctx, name, text, activates, r->err);
+        result = rebind(a, text, &references);
+        import.references = ph_arena_strdup(&a->arena, references);
+        result = result == PH_OK ? receiver.script(receiver.ctx, name, text, activates, r->err) : result;
         const char *state = ph_json_text(json_array_get(import.scripts, 0), "state");
         if (state != NULL && strcmp(state, "imported") == 0) {
             report_script(a, name,

@@ -148,14 +148,16 @@ int ph_op_script_load(struct ph_operation *op, struct ph_id user, struct ph_op_s
 
 /* ---- Operations ---- */
 
+/* Without REFERENCES, the script means the present holders of its addresses. */
 static int store(struct ph_operation *op, struct ph_id user, struct ph_bytes name, struct ph_bytes text,
-                 bool activates)
+                 struct ph_bytes references, bool activates)
 {
     const struct ph_access access = ph_op_access(op);
     struct ph_script_info info = {.name = name, .size_bytes = text.len};
     int result = PH_OK;
     if (!has_flag(op, "dry-run")) {
-        const struct ph_bytes references = ph_script_ids_of_source(op->admin->deliveries, text, &op->arena);
+        references = references.len > 0 ? references
+                                        : ph_script_ids_of_source(op->admin->deliveries, text, &op->arena);
         result = ph_scripts_put(op->admin->mailboxes, &access, user, name, text, references, &info, op->err);
         if (result == PH_OK && activates) {
             result = ph_scripts_activate(op->admin->mailboxes, &access, user, name, op->err);
@@ -187,7 +189,7 @@ int ph_op_sieve_put(struct ph_operation *op)
     struct ph_bytes text = {0};
     PH_TRY(take_script(op, &user, &name, &text));
     PH_TRY(check_encoding(op, name, text));
-    return store(op, user, name, text, has_flag(op, "activate"));
+    return store(op, user, name, text, PH_BYTES(""), has_flag(op, "activate"));
 }
 
 /* Tests whether USER has left or is locked down. The old server may still have a script that those commands deactivated. */
@@ -229,7 +231,9 @@ int ph_op_import_script(struct ph_operation *op)
         json_object_update_new(op->result, describe(&ours));
         return result;
     }
-    return store(op, user, name, text,
+    struct ph_bytes references;
+    PH_TRY(ph_op_text_or(op, "references", PH_BYTES(""), &references));
+    return store(op, user, name, text, references,
                  has_flag(op, "activate") && !is_frozen &&
                      (replaces || ph_script_list_active(&list) == NULL));
 }
