@@ -76,7 +76,7 @@ def test_every_table_kind_and_derived_id_has_a_decision():
     copies = dict(re.findall(r'^(?:RECORD|STATE)\([^"]*"(\w+)", \w+, (\w+),', (SOURCES / "account/records.def").read_text(), re.MULTILINE))
     assert all(copies[kind] != "NEVER" for kind in COPIED_KINDS.split())
     assert all(copies[kind] == "NEVER" for kind in OMITTED_KINDS.split())
-    code = "".join(path.read_text() for path in SOURCES.rglob("*.c") if not path.stem.endswith("_test"))
+    code = "".join(path.read_text() for path in SOURCES.rglob("*.[ch]") if not path.stem.endswith("_test"))
     assert set(re.findall(r'ph_uuid_from_name\(PH_BYTES\("([^"]+)"\),', code)) == OTHER_ID_SPACES | RULED_ID_SPACES
 
 

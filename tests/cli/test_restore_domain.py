@@ -317,6 +317,31 @@ def test_a_rule_that_named_a_removed_user_gives_the_next_holder_nothing(site):
     assert site.send(BOB, [BOARD], letter("minutes", BOB)).startswith("550") and site.receive(BOARD) == 550
 
 
+def test_a_restored_script_does_not_reach_the_next_holder_of_a_removed_user(site):
+    site.add(ANN, BOB)
+    site.put_script(ANN, f'redirect "{BOB}";')
+    site.run("backup", site.backups / "domain")
+    for user in (ANN, BOB):
+        site.server.user_remove(user)
+    site.run("restore", site.backups / "domain", "--user", ANN)
+    site.add(BOB)
+    assert site.receive(ANN, "private") == 250
+    assert (site.inbox(ANN), site.inbox(BOB)) == (["private"], [])
+    assert ["was removed" in one["reason"] for one in site.server.events("sieve-error")] == [True]
+
+
+def test_a_restored_script_reaches_the_users_and_groups_that_are_restored_after_it(site):
+    site.add(ANN, BOB, CY)
+    site.server.alias_add(BOARD, CY, "group")
+    site.put_script(ANN, f'redirect "{BOB}"; redirect "{BOARD}";')
+    site.run("backup", site.backups / "domain")
+    site.run("domain", "remove", DOMAIN, "--with-users", "--yes")
+    assert restore(site)["problems"] == []
+    assert site.receive(ANN, "passed on") == 250
+    site.flush()
+    assert [site.inbox(user) for user in (ANN, BOB, CY)] == [[], ["passed on"], ["passed on"]]
+
+
 def test_a_script_that_still_exists_is_not_reported_as_left_out(site):
     site.add(ANN)
     for name in ("first", "second"):

@@ -116,6 +116,14 @@ def test_a_lost_row_gives_no_mail_to_the_previous_holder_of_an_address(site, tmp
     assert numbers_of(site, USER, tmp_path / "out") == [0]
 
 
+def test_a_lost_domain_with_only_renamed_users_is_added(site, tmp_path):
+    site.domain_add("example.net")
+    site.cli("user", "rename", NEWCOMER, "moved@example.net", "--no-alias")
+    zero(site, "domains")
+    _, errors = restore(site, tmp_path / "backups")
+    assert numbers_of(site, "moved@example.net", tmp_path / "out") == [3], errors
+
+
 @pytest.mark.extended
 def test_a_replaced_store_that_went_back_is_reported_and_revokes_nothing(offline, tmp_path):
     shutil.copytree(offline.add_alice().data_dir, tmp_path / "older")
