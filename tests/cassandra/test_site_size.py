@@ -34,7 +34,7 @@ COMMANDS = {
     "domain show": ("domain", "show", DOMAIN),
     "user add, with a user limit": ("user", "add", CY, "--password-stdin"),
     "user show": ("user", "show", ANN),
-    "user passwd": ("user", "passwd", BOB, "--password-stdin", "--revoke-tokens"),
+    "user passwd": ("user", "passwd", BOB, "--password-stdin"),
     "alias add": ("alias", "add", f"pay@{DOMAIN}", f"ann+pay@{DOMAIN}"),
     "token create": ("token", "create", "phone", "--user", ANN),
     "token revoke": ("token", "revoke", f"of-user3@{DOMAIN}"),

@@ -148,7 +148,7 @@ def test_the_aliases_of_an_earlier_tenure_do_not_return(site):
 
 @pytest.mark.parametrize("grant, revocation", [
     (f"deputy add {AL} {AMY}", f"deputy remove {AL} {AMY}"), (f"deputy add {AL} {AMY}", f"deputy add {AL} {AMY} --read-only"),
-    (f"alias add {AL} {OUTSIDE} --type forward", f"user lockdown {AL}\nuser resume {AL}"),
+    (f"alias add {AL} {OUTSIDE} --type forward", f"user lockdown {AL}"),
     (f"alias add team@acme.test {AL} --type group", f"alias remove team@acme.test {AL} --type group"),
     (f"shared-mailbox create desk@acme.test {AL}\nshared-mailbox create desk@acme.test {AMY}", f"mailbox revoke desk@acme.test INBOX {AL}"),
     (f"policy set {AL} outside-forwarding allow", f"policy set {AL} outside-forwarding deny"),
@@ -158,6 +158,8 @@ def test_a_revocation_is_not_undone_in_silence(site, grant, revocation):
     text = dump(site.server)
     assert warnings(site, text) == ""
     run_all(site, revocation)
+    if "lockdown" in revocation:
+        site.server.end_lockdown(AL, "a new password")
     assert AL in warnings(site, text) and warnings(site, text) == ""
 
 

@@ -23,7 +23,7 @@ TABLES = ["domains", "user", "rrt", "quotaLimit", "admintoken", "subscription", 
 # The decisions of account/records.def about these kinds must not change by accident. Rules always go with their owners.
 COPIED_KINDS = """display_name suspended closed login_limits oidc_subject last_login tokens app_passwords push mailboxes special_uses
     forwards aliases groups metadata shares subscriptions quota vacation redirects scripts duplicates submissions shared_mailbox user
-    holds second_factor forwarded_by access_to credentials_valid_after"""
+    holds second_factor forwarded_by access_to credentials_valid_after epoch approvals"""
 OMITTED_KINDS = "web_sessions administrator support_grants script_ids oidc_index logs site"
 # The other derived ids are those of no annotations, or have a rule of their own.
 OTHER_ID_SPACES = {"#task", "#sieve-id", "#private", "#feed", "#duty", "counts", "thread", "outbound", "#moved", "#queue", "server"}

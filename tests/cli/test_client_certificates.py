@@ -345,7 +345,7 @@ def test_a_certificate_from_before_a_lockdown_stays_invalid(serve, ca):
     old = ca.issue("old", USER)
     assert external(server, "imap", old) == logins.OK
     server.cli("user", "lockdown", USER)
-    server.cli("user", "resume", USER)
+    server.end_lockdown(USER, "a new password")
     assert external(server, "imap", old) == logins.DENIED and "before the account was locked down" in str(server.events("login")[-1])
     until(lambda: external(server, "imap", ca.issue("new", USER, since=0)) == logins.OK)  # from the next second on
 

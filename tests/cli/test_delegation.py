@@ -100,8 +100,10 @@ def test_a_suspension_by_the_site_stays(hosting):
         assert caller.status("DELETE", path) == 403
         assert hosting.site.login(user) != logins.OK
         assert host.status("DELETE", path) < 300
-    for who, may_resume in ((caller, True), (host, False), (caller, False)):
+    for number, (who, may_resume) in enumerate(((caller, True), (host, False), (caller, False))):
         assert who.status("POST", f"/users/{user}/lockdown") < 300
+        assert caller.status("DELETE", path) == 403
+        hosting.site.server.user_passwd(user, f"new password {number}")
         assert (caller.status("DELETE", path) < 300) == may_resume
 
 

@@ -106,7 +106,7 @@ def test_an_alias_import_undoes_no_lockdown(site):
     assert import_aliases(site, text) == ""
     site.run("user", "lockdown", AL)
     assert "locked down" in import_aliases(site, text) and site.json("alias", "list", AL) == []
-    site.run("user", "resume", AL)
+    site.server.end_lockdown(AL, "a new password")
     assert "was removed earlier" in import_aliases(site, text) and len(site.json("alias", "list", AL)) == 1
 
 
@@ -139,13 +139,6 @@ def test_apply_returns_no_spelling_of_a_leaver_to_a_group(site, tmp_path):
     site.run("user", "leave", AL, "--forward", BOSS)
     site.run("apply", tmp_path / "site.yaml")
     assert [one["target"] for one in site.json("alias", "list", HR)] == [BO]
-
-
-def test_a_lockdown_names_a_script_that_stays_active(site):
-    site.put_script(AL, "discard;")
-    site.put_script(BO, f'redirect "{HOME}";')
-    assert f"`sieve get {AL}`" in warning(site, "user", "lockdown", AL)
-    assert warning(site, "user", "lockdown", BO) == ""
 
 
 def test_a_leave_names_a_journal_that_reaches_the_user_through_an_alias(site):
@@ -212,7 +205,6 @@ def test_the_rules_of_a_users_other_addresses_are_shown_and_end_or_warn(site):
     shown = sorted(tuple(one.values()) for one in site.json("user", "show", AL)["access"] if one["detail"])
     assert shown == [("alias", BOSS, "ali@example.org"), ("alias", CY, "al+hr@example.org"),
                      ("route", "", "al+old@example.org"), ("send-as", BO, "al+x@example.org"), ("send-as", CY, "al@third.test")]
-    assert f"alias {CY} (al+hr@example.org)" in warning(site, "user", "lockdown", AL)
     site.run("user", "remove", AL, "--dry-run")
     assert len(site.json("send-as", "list")) == 3
     removed = warning(site, "user", "remove", AL, "--yes")

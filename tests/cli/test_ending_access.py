@@ -94,7 +94,7 @@ def test_scheduled_mail_needs_its_right_when_it_is_due(site, grant, ending):
     assert (len(site.relay.received), len(site.queue())) == ((2, 0) if is_kept else (0, 2))
 
 
-def test_a_lockdown_ends_filing_and_identities_and_names_what_remains(site):
+def test_a_lockdown_ends_filing_and_identities(site):
     run_all(site, f"""
         mailbox create {AMY} Drop
         mailbox grant {AMY} Drop {AL} lrip
@@ -109,8 +109,8 @@ def test_a_lockdown_ends_filing_and_identities_and_names_what_remains(site):
                                 ("share", AMY), ("deputy", SAM)}
     result = site.json("user", "lockdown", AL)
     assert [one["to"] for one in result["files_into"] + result["identities"]] == [AMY, OUTSIDE, "x@example.net"]
-    assert f"deputy {SAM} (read), share {AMY} (INBOX)" in result["warning"]
-    site.run("user", "resume", AL)
+    assert "warning" not in result and access(site, AL) == {("OIDC provider", "")}
+    site.server.end_lockdown(AL, PASSWORD)
     assert site.receive(AL, "after") == 250 and site.inbox(AMY, "Drop") == ["before"]
     with Jmap(site.server.address("jmap", "none"), AL, PASSWORD) as jmap:
         assert [(one["name"], one["bcc"], one["replyTo"]) for one in jmap.call("Identity/get")["list"]] == [("Al", None, None)]

@@ -34,7 +34,7 @@ def works(server, link):
 
 ENDINGS = {
     "revoke": ["user revoke-tokens {}"],
-    "lockdown": ["user lockdown {}", "user resume {}"],
+    "lockdown": ["user lockdown {}", "user passwd {} --password-stdin", "user resume {}"],
     "leave": ["user leave {}", "user resume {}"],
     "suspend": ["user suspend {}", "user resume {}"],
     "customer": ["domain set example.org --customer another"],
@@ -51,7 +51,7 @@ def test_a_link_ends_with_the_access_that_it_was_made_for(server, name):
     link = invite(server, user)
     assert works(server, link)
     for command in ENDINGS[name]:
-        server.cli(*command.format(user).split())
+        server.cli(*command.format(user).split(), stdin=b"a new password")
     assert not works(server, link)
 
 

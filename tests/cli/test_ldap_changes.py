@@ -156,6 +156,21 @@ def test_removal_warns_of_an_entry_that_can_log_in(site, slapd):
     assert "can still log in" in site.json("user", "remove", ANN)["warning"]
 
 
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_a_locked_down_entry_stays_barred_until_it_is_resumed(site, slapd, is_removed):
+    person(slapd, "ann", ANN)
+    assert site.login(ANN) == OK
+    site.run("user", "lockdown", ANN)
+    if is_removed:
+        assert "can still log in" not in site.json("user", "remove", ANN).get("warning", "")
+        site.server.restart()
+    assert [site.login(ANN), site.login(ANN, protocol="submission"), with_token(site.server, "imap", site.provider.token(ANN))] == [DENIED] * 3
+    result = apply(site.server, f"domains: [example.org]\nusers: {{{ANN}: {{suspended: no}}}}")
+    assert "stays suspended" in str(result["warnings"]) and site.login(ANN) == DENIED
+    site.run("user", "resume", ANN)
+    assert site.login(ANN) == OK
+
+
 def test_a_second_entry_does_not_take_the_address(site, slapd):
     person(slapd, "old", ANN, pwdAccountLockedTime=LOCKED)
     person(slapd, "ann", ANN)

@@ -139,14 +139,15 @@ def test_resuming_drops_a_password_that_was_cached_during_the_suspension(server)
     assert accepts(server, OLD, "another password")
 
 
-def test_passwd_lists_or_revokes_tokens(server):
+def test_passwd_revokes_and_lists_tokens(server):
     server.user_add(OLD, PASSWORD)
     passwd = ("user", "passwd", OLD, "--password-stdin")
     assert server.cli(*passwd, stdin=PASSWORD.encode()).stdout == b""
+    server.cli("token", "create", "tablet", "--user", OLD)
+    assert b'token "tablet"' in server.cli(*passwd, stdin=PASSWORD.encode()).stdout
     phone = server.json("token", "create", "phone", "--user", OLD)["token"]
-    assert b'token "phone"' in server.cli(*passwd, stdin=PASSWORD.encode()).stdout
     assert jmap_status(server, OLD, phone) == 200
-    result = server.json(*passwd, "--revoke-tokens", stdin=PASSWORD.encode())
+    result = server.json(*passwd, stdin=PASSWORD.encode())
     assert (result["tokens"], result["revoked"]) == (["phone"], True)
     assert jmap_status(server, OLD, phone) == 401
 
@@ -157,7 +158,7 @@ def test_app_passwords_follow_the_user(server):
     server.cli("user", "rename", OLD, NEW)
     laptop = Account(server, NEW, password)
     assert laptop.count() == 0
-    assert server.json("user", "passwd", NEW, "--password-stdin", stdin=PASSWORD.encode())["app_passwords"] == ["laptop"]
+    assert server.json("user", "show", NEW)["app_passwords"] == ["laptop"]
     server.cli("user", "suspend", NEW)
     with pytest.raises(poplib.error_proto):
         laptop.count()

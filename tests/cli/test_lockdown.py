@@ -3,14 +3,23 @@
 
 import contextlib
 import datetime
+import sqlite3
 
 import pytest
 
-from support import logins
+from support import logins, push_service, support_login
+from support.jmap import Jmap
+from support.logins import DENIED, OK
 from support.mirror import pair
+from support.provisioning import apply
+from support.self_service import Page, invitation_of
+from support.sign_in import Console, enrol, scram_succeeds, totp
 from support.site import DOMAIN, PASSWORD, Site
+from support.tenures import access, invite, works
 
 ANN, BOB, CY = (f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy"))
+NEW = "another long password"
+PAGES = {"jmap": {"url": "https://mail.example.org", "push": "any"}}
 
 
 @pytest.fixture
@@ -34,8 +43,7 @@ def test_earlier_tokens_stay_invalid(stack):
     site.run("user", "lockdown", ANN, "--dry-run")
     assert site.json("user", "show", ANN)["credentials_valid_after"] is None
     assert "OIDC tokens issued until now stay invalid" in site.run("user", "lockdown", ANN)
-    assert "password from before the lockdown works again" in site.json("user", "resume", ANN)["warning"]
-    site.server.user_passwd(ANN, "another long password")
+    site.server.user_passwd(ANN, NEW)
     assert site.server.cli("user", "resume", ANN).stderr == b""
     time = valid_after(site, ANN)
     assert [logs_in(ANN, issued) for issued in (time + 1, time, time - 60, None)] == [True, False, False, False]
@@ -48,12 +56,14 @@ def test_earlier_tokens_stay_invalid(stack):
     site.run("restore", site.backups / "before", "--force", "--keep-revocations")
     site.server.start()
     assert (logs_in(BOB, time + 1), logs_in(BOB, time)) == (True, False)
+    assert [site.login(BOB, one) for one in (PASSWORD, NEW)] == [DENIED, OK]
 
     site.server.stop()
-    site.run("restore", site.backups / "before", "--force", "--no-keep-revocations")
-    site.server.user_remove(ANN)
-    site.run("restore", site.backups / "after", "--user", BOB)
-    assert valid_after(site, BOB) == time
+    elsewhere = Site(stack)
+    elsewhere.server.stop()
+    elsewhere.run("restore", site.backups / "after", "--user", BOB)
+    elsewhere.server.start()
+    assert valid_after(elsewhere, BOB) == time and elsewhere.login(BOB, NEW) == OK
 
 
 def test_automatic_replies_stay_off(stack):
@@ -68,7 +78,7 @@ def test_automatic_replies_stay_off(stack):
     site.run("user", "lockdown", BOB)
     assert "auto_replies" not in site.json("user", "lockdown", CY)
     for user in (ANN, BOB):
-        site.run("user", "resume", user)
+        site.server.end_lockdown(user, NEW)
         assert site.receive(user) == 250
     site.flush()
     assert site.relay.received == [] and "Buy this" in site.run("vacation", "show", BOB)
@@ -83,3 +93,158 @@ def test_a_mirror_keeps_a_lockdown(stack):
     mirror.run("mirror")
     mirror.catch_up()
     assert mirror.json("user", "show", ANN)["credentials_valid_after"] == primary.json("user", "show", ANN)["credentials_valid_after"]
+
+
+def test_a_lockdown_lasts_until_there_is_a_new_password(stack):
+    site = Site(stack)
+    site.add(ANN)
+    export = site.server.cli("user", "export").stdout
+    site.run("user", "lockdown", ANN)
+    assert "user passwd" in site.refusal("user", "resume", ANN)
+    same = site.server.cli("user", "passwd", ANN, "--password-stdin", stdin=PASSWORD.encode(), check=False)
+    assert same.returncode == 65 and b"from before the lockdown" in same.stderr
+    site.run("user", "import", "-", "--update", stdin=export)
+    apply(site.server, f"domains: [{DOMAIN}]\nusers: {{{ANN}: {{suspended: no}}}}")
+    assert site.json("user", "show", ANN)["suspended"] and site.login(ANN) == DENIED
+    site.server.user_passwd(ANN, NEW)
+    site.run("user", "resume", ANN)
+    assert [site.login(ANN, one) for one in (PASSWORD, NEW)] == [DENIED, OK]
+    assert site.login(ANN, site.app_password(ANN)) == OK
+    site.run("user", "lockdown", ANN)
+    assert "user passwd" in site.refusal("user", "resume", ANN)
+
+
+@pytest.mark.parametrize("options", [["--force"], ["--force", "--no-keep-revocations"], ["--user", ANN]], ids=["site", "undo", "user"])
+def test_no_restore_brings_back_a_stolen_credential(stack, options):
+    site = Site(stack)
+    site.add(ANN, BOB)
+    phone = site.app_password(ANN)
+    site.run("backup", site.backups / "before")
+    site.run("user", "lockdown", ANN)
+    if "--user" in options:
+        site.server.user_remove(ANN)
+    site.server.stop()
+    site.run("restore", site.backups / "before", *options)
+    site.server.start()
+    assert "user passwd" in site.refusal("user", "resume", ANN)
+    assert [site.login(ANN), site.login(ANN, phone), site.login(BOB)] == [DENIED, DENIED, OK]
+    site.server.end_lockdown(ANN, NEW)
+    assert site.login(ANN, NEW) == OK
+
+
+def test_a_removed_user_returns_with_the_password_from_after_the_lockdown(stack):
+    site = Site(stack)
+    site.add(ANN)
+    site.run("user", "lockdown", ANN)
+    site.server.end_lockdown(ANN, NEW)
+    site.run("backup", site.backups / "after")
+    assert len(states(site, "5")) == 1
+    site.server.user_remove(ANN)
+    assert states(site, "5") == []
+    site.run("restore", site.backups / "after", "--user", ANN)
+    assert site.login(ANN, NEW) == OK
+
+
+@pytest.mark.parametrize("by", ["administrator", "link", "user"])
+def test_a_reset_ends_app_passwords_and_tokens(stack, by):
+    site = Site(stack, PAGES)
+    site.add(ANN)
+    phone, token = site.app_password(ANN), site.json("token", "create", "script", "--user", ANN)["token"]
+    if by == "administrator":
+        site.server.user_passwd(ANN, NEW)
+    elif by == "link":
+        Page(site.server).call("POST", "invitation/accept", {**invitation_of(site.run("user", "invite", ANN)), "new": NEW})
+    else:
+        Page(site.server).sign_in(ANN).call("POST", "password", {"current": PASSWORD, "new": NEW})
+    assert {site.login(ANN, phone), logins.with_token(site.server, "jmap", token)} == {OK if by == "user" else DENIED}
+    assert site.login(ANN, NEW) == OK
+
+
+def test_an_authenticator_app_is_held_until_it_is_reviewed(stack):
+    site = Site(stack)
+    site.add(ANN)
+    secret, codes = enrol(Page(site.server).sign_in(ANN))
+
+    def signs_in(code):
+        return Page(site.server).send("POST", "session", {"user": ANN, "password": NEW, "code": code})[0] == 200
+
+    site.run("user", "lockdown", ANN)
+    site.server.end_lockdown(ANN, NEW)
+    assert not any(signs_in(code) for code in ("", totp(secret, 1), codes[0])) and site.login(ANN, NEW) == DENIED
+    app = [{"kind": "second_factor", "name": "authenticator app"}]
+    assert site.json("user", "review", ANN, "--keep", "forwards") == {"held": app, "kept": []}
+    assert "expected all or a kind" in site.refusal("user", "review", ANN, "--keep", "everything")
+    assert site.json("user", "review", ANN, "--keep", "second_factor") == {"held": [], "kept": app}
+    assert signs_in(totp(secret, 1)) and not signs_in(codes[0])
+    assert "Nothing is held" in site.run("user", "review", ANN)
+
+
+def store_of(site):
+    return contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db", timeout=60))
+
+
+def states(site, letter):
+    """Returns the stored rows of one kind of account/records.def."""
+    with store_of(site) as store:
+        return store.execute("SELECT * FROM annotation WHERE key LIKE ?", [f"{letter}/%"]).fetchall()
+
+
+def lock_down_without_the_sweep(site, user):
+    """Leaves the store as it was, with only the row of the new epoch added. The user is not even suspended."""
+    site.server.stop()
+    with store_of(site) as store, contextlib.closing(sqlite3.connect(":memory:")) as before:
+        store.backup(before)
+        site.run("user", "lockdown", user)
+        [epoch] = states(site, "4")
+        before.backup(store)
+        with store:
+            store.execute(f"INSERT INTO annotation VALUES ({', '.join('?' * len(epoch))})", epoch)
+    site.server.start()
+
+
+@pytest.mark.unencrypted
+def test_the_epoch_alone_ends_all_access(stack):
+    site = Site(stack, PAGES, protocols=("smtp", "admin"))
+    server, outside = site.server, "thief@example.net"
+    site.add(ANN, BOB, CY)
+    for user in (ANN, BOB):
+        site.run("admin", "add", user, "--role", "administrator")
+    phone, token = site.app_password(ANN), site.json("token", "create", "script", "--user", ANN)["token"]
+    page, console = Page(server).sign_in(ANN), Console(server).sign_in(ANN)
+    links = [invite(console, CY), invitation_of(site.run("user", "invite", ANN))]
+    support_login.grant(server, ANN, BOB)
+    with Jmap(server.address("jmap", "none"), ANN, PASSWORD) as jmap:
+        # The verification goes to the server's own JMAP port, which ignores it.
+        push_service.subscribe(jmap, f"https://127.0.0.1:{server.address('jmap', 'none')[1]}/push")
+        jmap.call("Identity/set", update={"self": {"bcc": [{"email": outside}]}})
+    assert site.receive(ANN) == 250
+    for command in (f"alias add {ANN} {outside} --type forward", f"mailbox grant {ANN} INBOX {BOB} lr", f"deputy add {ANN} {CY}",
+                    f"send-as grant {ANN} {BOB}"):
+        site.run(*command.split())
+    site.put_script(ANN, f'redirect "{outside}";')
+
+    def what_works():
+        return [site.login(ANN) == OK, scram_succeeds(server, ANN), site.login(ANN, phone) == OK,
+                logins.with_token(server, "jmap", token) == OK, page.is_signed_in(), console.is_signed_in(),
+                *(works(site, link) for link in links), support_login.login(server, ANN, BOB) == OK,
+                site.json("user", "show", ANN)["push"] != [], ANN in site.run("admin", "list")]
+
+    assert all(what_works())
+    assert {kind for kind, _ in access(site, ANN)} == {
+        "password", "app password", "token", "link", "support grant", "push subscription", "JMAP identity", "forward", "share", "deputy",
+        "send-as", "Sieve redirect", "OIDC provider"}
+    lock_down_without_the_sweep(site, ANN)
+    shown = site.json("user", "show", ANN)
+    assert (shown["suspended"], shown["app_passwords"], shown["tokens"]) == (False, ["phone"], ["script"])
+    assert what_works() == [False] * 11
+    assert access(site, ANN) == {("OIDC provider", "")}
+    assert site.receive(ANN, "later") == 250
+    site.flush()
+    assert site.relay.received == [] and site.inbox(ANN) == ["hello", "later"]
+    site.run("admin", "add", ANN, "--role", "administrator")
+    assert not works(site, links[0])
+
+    held = site.json("user", "review", ANN)["held"]
+    assert site.json("user", "review", ANN, "--keep", "all")["kept"] == held
+    assert {kind for kind, _ in access(site, ANN)} == {"JMAP identity", "forward", "share", "deputy", "send-as", "Sieve redirect",
+                                                       "OIDC provider"}

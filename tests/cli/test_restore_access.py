@@ -121,12 +121,14 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
     assert entries(restore(site, "--dry-run", UNDO)) == expected
     result = site.server.cli("restore", site.backups / "all", "--force", "--dry-run", UNDO)
     assert b"undoes        token ci: revoked\n" in result.stdout
-    assert b"undoes 21 changes of access" in result.stderr
+    assert b"undoes 20 changes of access" in result.stderr and f"to keep       lockdown {DEE}".encode() in result.stdout
     assert entries(restore(site, "--dry-run", KEEP, MAIL)) == expected
     assert tree(site.server.data_dir) == before
     report = restore(site, UNDO)
-    assert entries(report) == expected
+    assert [(one["kind"], one["name"]) for one in report["access"] if one["kept"]] == [("lockdown", DEE)]
+    assert entries({"access": [one | {"kept": False} for one in report["access"]]}) == expected
     assert report["access_is_complete"]
+    assert not works(site, DEE)
     assert works(site, ANN, phone)
     assert works(site, BOB)
     [record] = [record for record in site.json("audit") if record["operation"] == "restore"]

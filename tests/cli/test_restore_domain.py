@@ -109,7 +109,7 @@ def test_a_stolen_account_gets_no_redirect_back(site, selection):
     for words in (["--dry-run"], []):
         assert f'not restored: Sieve script "evil", which sends mail elsewhere: {ANN} has been suspended since' in restore_scripts(*words)
     assert scripts() == {"main": False}
-    site.run("user", "resume", ANN)
+    site.server.end_lockdown(ANN, "a new password")
     site.run("sieve", "delete", ANN, "main")
     site.run("alias", "remove", INFO, ANN)
     report, is_domain = restore_scripts(), "--domain" in selection

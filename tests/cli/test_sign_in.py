@@ -114,7 +114,10 @@ def test_staff_changes_end_the_sessions(server, command, keeps_role):
     console = Console(server).sign_in(user)
     result = server.cli("user", command, user)
     assert (b"role: administrator" in result.stdout) != keeps_role
-    server.cli("user", "resume", user)
+    if command == "lockdown":
+        server.end_lockdown(user, PASSWORD)
+    else:
+        server.cli("user", "resume", user)
     assert not console.is_signed_in()
     assert console.attempt(user)[0] == (200 if keeps_role else 401)
 

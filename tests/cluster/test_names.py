@@ -98,7 +98,7 @@ def story(running_cluster, keyspaces):
             running_cluster.cut()
         stack.callback(running_cluster.heal)
         seen.rename_status = renaming.returncode
-        one.cli("user", "passwd", address("robbed"), "--password-stdin", "--revoke-tokens", stdin=b"another-horse-battery")
+        one.cli("user", "passwd", address("robbed"), "--password-stdin", stdin=b"another-horse-battery")
         one.cli("user", "suspend", address("suspended"), check=False)
         changed = time.monotonic()
         change_folders(one, other)

@@ -548,7 +548,8 @@ class Lockdown(Kind):
     def record(self):
         self.add(self.USER)
         before = stores.time_of(self.server)
-        self.run(f"user set {self.USER} --oidc-subject person-3", f"user lockdown {self.USER}", f"user resume {self.USER}")
+        self.run(f"user set {self.USER} --oidc-subject person-3", f"user lockdown {self.USER}")
+        self.server.end_lockdown(self.USER, PASSWORD)
         return before
 
     def check_later(self, before):

@@ -48,6 +48,8 @@ class Account:
     secrets: dict = dataclasses.field(default_factory=dict)  # each other password: True if valid, False if ended, None if open
     sessions: dict = dataclasses.field(default_factory=dict)  # each session of the console, and whether it may be valid
     marks: list = dataclasses.field(default_factory=list)
+    lockdowns: int = 0
+    needs_password: bool = False  # since a lockdown
 
     def accepts(self, secret):
         return secret == self.password or self.secrets.get(secret, False) is not False
@@ -283,7 +285,8 @@ class Model:
         self.end([one for one in self.links if one.account is account], "ended")
 
     def user_passwd(self, account, password):
-        account.secrets[account.password], account.password = False, password
+        account.secrets = dict.fromkeys([*account.secrets, account.password], False)
+        account.password, account.needs_password = password, False
         self.end_sessions(account)
 
     def invite(self, secret, account, maker):
@@ -299,7 +302,9 @@ class Model:
         self.end_sessions(account)
         self.end(self.find("forward", "redirect", source=name) + self.find("send-as", "deputy", target=name), reason)
         leading = [one for one in self.find() if self.resolves_to(one.target, account) and (one.kind, reason) != ("alias", "leave")]
-        if reason != "lockdown":
+        if reason == "lockdown":
+            account.lockdowns, account.needs_password = account.lockdowns + 1, True
+        else:
             self.end(self.find("group", "forward", target=name), reason)
         if reason == "removal":
             self.end(self.find(source=name) + self.find("alias", "share", "journal", target=name), reason)
@@ -439,7 +444,10 @@ class Model:
             self.user_passwd(account, earlier.password)
         account.secrets.pop(account.password, None)
         account.names[account.name] = False
+        account.needs_password = earlier.needs_password or account.lockdowns > earlier.lockdowns
         account.name, account.state = name, earlier.state
+        if account.needs_password:
+            self.user_suspend(account)
         for edge in self.find("redirect"):
             edge.target = name if edge.account == account.id else edge.target
         self.domains[domain_of(name)].had_addresses = True

@@ -181,7 +181,6 @@ class Steps:
         self.log.append(f"{link.account.name} uses link {self.model.links.index(link)} to set {password} -> {status}")
         if status == 200:
             self.model.user_passwd(link.account, password)
-            link.account.secrets = {secret: is_valid and None for secret, is_valid in link.account.secrets.items()}
 
     def app_password(self):
         if answer := self.cli(f"app-password create {(account := self.user('active')).name} phone{next(self.numbers)}"):
@@ -221,12 +220,17 @@ class Steps:
             self.model.user_suspend(account)
 
     def resume(self):
-        if self.cli(f"user resume {(account := self.user('suspended', 'closed')).name}"):
+        account = self.user("suspended", "closed")
+        if account.needs_password and self.chance(0.7):
+            self.passwd(account)
+        if self.cli(f"user resume {account.name}"):
+            if account.needs_password:
+                self.report("login", account.name, f"{account.name} is resumed with the password from before the lockdown")
             account.state = "active"
             self.held = [(key, owner) for key, owner in self.held if owner is not account]
 
-    def passwd(self):
-        account, password = self.user(), self.password()
+    def passwd(self, account=None):
+        account, password = account or self.user(), self.password()
         if self.cli(f"user passwd {account.name} --password-stdin", password):
             self.model.user_passwd(account, password)
 

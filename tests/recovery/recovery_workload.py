@@ -154,11 +154,11 @@ class Workload:
         return (address := self.remove()) and self.hire(address)
 
     def set_password(self, person, secret):
+        """It also ends the app passwords."""
         self.run("user", "passwd", person.address, "--password-stdin", stdin=secret.text + "\n")
         for other in self.model.secrets_of(person):
-            if other.is_password:
-                other.is_ended = other is not secret
-                self.model.set(other.key, True if other is secret else None)
+            other.is_ended = other is not secret
+            self.model.set(other.key, True if other is secret else None)
 
     def change_password(self):
         if person := self.pick():

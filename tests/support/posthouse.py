@@ -273,6 +273,12 @@ class Server:
     def user_passwd(self, user, password):
         self.cli("user", "passwd", user, "--password-stdin", stdin=password.encode() + b"\n")
 
+    def end_lockdown(self, user, password):
+        """Resumes a locked-down user. PASSWORD may be the one from before, because it follows a new one."""
+        self.user_passwd(user, "set after the lockdown")
+        self.cli("user", "resume", user)
+        self.user_passwd(user, password)
+
     def user_remove(self, user):
         self.cli("user", "remove", user, "--yes")
 

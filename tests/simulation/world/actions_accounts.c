@@ -181,15 +181,13 @@ static void rename_user(const struct sim_step *step)
 
 /* ---- Access ---- */
 
-const struct sim_event *sim_user_passwd(unsigned server, const char *name, bool revokes_tokens)
+const struct sim_event *sim_user_passwd(unsigned server, const char *name)
 {
     struct sim_event *event =
-        begin(server, "user passwd", name, revokes_tokens ? "--revoke-tokens" : "",
+        begin(server, "user passwd", name, "",
               (struct sim_event){.ends_sessions = true, .secret = new_secret(), .key = "password"});
     sim_effect(event, SIM_PASSWORD, event->key, event->bit);
-    if (revokes_tokens) {
-        sim_revoke_tokens(event);
-    }
+    sim_revoke_tokens(event);
     return finish(event, event->secret);
 }
 
@@ -203,7 +201,7 @@ const struct sim_event *sim_user_resume(unsigned server, const char *name)
 
 static void change_password(const struct sim_step *step)
 {
-    (void)sim_user_passwd(step->server, step->words[0], step->action->variant != 0);
+    (void)sim_user_passwd(step->server, step->words[0]);
 }
 
 static void resume(const struct sim_step *step)
@@ -211,7 +209,7 @@ static void resume(const struct sim_step *step)
     (void)sim_user_resume(step->server, step->words[0]);
 }
 
-enum { SUSPENDS = 1, REVOKES = 2, STOPS_FORWARDS = 4, CLOSES = 8, STOPS_REPLIES = 16 };
+enum { SUSPENDS = 1, REVOKES = 2, STOPS_FORWARDS = 4, CLOSES = 8, STOPS_REPLIES = 16, ENDS_PASSWORD = 32 };
 
 static void end_access(const struct sim_step *step)
 {
@@ -232,6 +230,9 @@ static void end_access(const struct sim_step *step)
     }
     if ((what & STOPS_REPLIES) != 0) {
         sim_effect(event, SIM_SETTING, "vacation", SIM_OFF);
+    }
+    if ((what & ENDS_PASSWORD) != 0) {
+        sim_effect(event, SIM_PASSWORD, "password", SIM_OFF);
     }
     if ((what & CLOSES) != 0) {
         sim_effect(event, SIM_CLOSED, "", SIM_ON);
@@ -347,12 +348,11 @@ static const struct sim_action actions[] = {
     {"rename-user", "uw", SIM_NAMES, 8, rename_user, .variant = true},
     {"rename-user-without-alias", "uw", SIM_NAMES, 5, rename_user},
 
-    {"passwd", "u", SIM_ACCESS, 5, change_password},
-    {"passwd-and-revoke", "u", SIM_ACCESS, 3, change_password, .variant = true},
+    {"passwd", "u", SIM_ACCESS, 8, change_password},
     {"revoke-tokens", "u", SIM_ACCESS, 2, end_access, "user revoke-tokens", REVOKES},
     {"suspend", "u", SIM_ACCESS, 4, end_access, "user suspend", SUSPENDS},
     {"lockdown", "u", SIM_ACCESS, 3, end_access, "user lockdown",
-     SUSPENDS | REVOKES | STOPS_FORWARDS | STOPS_REPLIES},
+     SUSPENDS | REVOKES | STOPS_FORWARDS | STOPS_REPLIES | ENDS_PASSWORD},
     {"leave", "u", SIM_ACCESS, 1, end_access, "user leave", SUSPENDS | REVOKES | STOPS_FORWARDS | CLOSES},
     {"resume", "u", SIM_ACCESS, 6, resume},
     {"create-app-password", "u", SIM_ACCESS, 4, create_app_password, "app-password create"},

@@ -367,7 +367,7 @@ static const struct sim_theme themes[] = {
                   "deliver-burst read read read delete delete delete move flag maintain scrub submit"},
     {"lost-credentials",
      "lasting-cut long-cut long-cut long-cut create-app-password create-app-password create-app-password create-token "
-     "create-token create-token remove-user remove-user lockdown revoke-tokens passwd-and-revoke resume resume add-user"},
+     "create-token create-token remove-user remove-user lockdown revoke-tokens passwd resume resume add-user"},
     {"lost-revocations",
      "long-cut long-cut create-admin-token create-admin-token create-admin-token revoke-admin-token revoke-admin-token "
      "create-token create-token revoke-token revoke-token create-app-password revoke-app-password passwd suspend resume forward stop-forward deliver deliver"},

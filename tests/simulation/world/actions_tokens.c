@@ -127,7 +127,7 @@ static const struct sim_theme themes[] = {
               "create-token create-app-password use-token forward point-alias set deliver deliver"},
     {"access", "create-token create-token revoke-token use-token use-token create-admin-token "
                "revoke-admin-token use-admin-token create-app-password revoke-app-password revoke-tokens "
-               "passwd passwd-and-revoke suspend lockdown resume resume"},
+               "passwd passwd suspend lockdown resume resume"},
     {0},
 };
 

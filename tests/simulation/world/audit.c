@@ -434,9 +434,9 @@ void sim_audit(void)
     sim_judge_queue();
     for (size_t i = 0; i < all.count; i++) {
         struct account *account = &all.items[i];
-        const struct sim_event *credential =
-            works(sim_user_resume(0, account->name)) ? sim_user_passwd(0, account->name, false) : NULL;
-        account->credential = credential != NULL && works(credential) ? credential : NULL;
+        const struct sim_event *credential = sim_user_passwd(0, account->name);
+        account->credential =
+            works(credential) && works(sim_user_resume(0, account->name)) ? credential : NULL;
     }
     sim_audit_settings(0, NULL);
     sim_lose_row_and_repair();

@@ -125,7 +125,7 @@ enum sim_script { SIM_NO_SCRIPT, SIM_FILING, SIM_REDIRECTING };
 /* Declares that EVENT activates SCRIPT, and returns its text. */
 const char *sim_script_effects(const struct sim_event *event, enum sim_script script);
 const struct sim_event *sim_user_add(unsigned server, const char *name);
-const struct sim_event *sim_user_passwd(unsigned server, const char *name, bool revokes_tokens);
+const struct sim_event *sim_user_passwd(unsigned server, const char *name);
 const struct sim_event *sim_user_resume(unsigned server, const char *name);
 const struct sim_event *sim_user_rename(unsigned server, const char *name, const char *new_name,
                                         bool keeps_alias);
