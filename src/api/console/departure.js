@@ -35,7 +35,7 @@ export function departure(context, account) {
       route: "lockdown",
       title: `Lock down ${name}`,
       effect: () => "The user will be suspended, and their sessions end.",
-      afterwards: "Set a new password, and review this page and the queue, before you resume the user. End their sessions at the OpenID Connect provider, if you have one.",
+      afterwards: "Set a new password, and check the queue, before you resume the user. The command posthouse user review releases what the lockdown holds. End their sessions at the OpenID Connect provider, if you have one.",
     })],
     ["The person is leaving", "Keeps their mail, ends all access, and forwards or refuses new mail.", procedure(context, "user leave", "Close account", {
       route: "leave",
