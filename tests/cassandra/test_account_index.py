@@ -70,7 +70,10 @@ def test_commands_keep_the_index_exact(stack, make_keyspace, session, tmp_path):
     site.run("user", "remove", BOB)
     site.run("domain", "remove", OTHER, "--with-users", "--yes")
     assert sorted(one["name"] for one in site.json("token", "list")) == ["both", f"{customers.marker(ANN)}-token"]
-    assert not [entry for entry in entries(session, site.server) if any(name in str(entry) for name in (ANN, BOB, OTHER))]
+    assert not [entry for entry in entries(session, site.server) if any(name in str(entry) for name in (BOB, OTHER))]
+    assert_is_exact(session, site.server)
+    site.run("user", "remove", CY)
+    assert not [entry for entry in entries(session, site.server) if ANN in str(entry) or CY in str(entry)]
     assert_is_exact(session, site.server)
 
 
@@ -104,19 +107,17 @@ def test_an_interrupted_write_hides_no_user(stack, make_keyspace, node, session,
         with relay.failing(statement, unknown_error(), after):
             server.cli(*words, stdin=PASSWORD.encode() + b"\n", check=False)
             assert relay.attempts > after
-        stored = sorted(row.name for row in session.execute(f"SELECT name FROM {keyspace}.user"))
-        assert users_of(server) == stored
-        return stored
+        return users_of(server), sorted(row.name for row in session.execute(f"SELECT name FROM {keyspace}.user"))
 
     add, remove = ("user", "add", ANN, "--password-stdin"), ("user", "remove", ANN)
-    assert run_failing(r"INSERT INTO \w+\.accountindex", *add) == []
-    assert run_failing(r"INSERT INTO \w+\.user ", *add) == []
+    assert run_failing(r"INSERT INTO \w+\.accountindex", *add) == ([], [])
+    assert run_failing(r"INSERT INTO \w+\.user ", *add) == ([], [])
     truncate(session, server)
     server.cli("schema", "upgrade", timeout=300)
-    assert run_failing(r"INSERT INTO \w+\.accountindex", *add, after=1) == [ANN]
-    assert run_failing(r"DELETE FROM \w+\.user ", *remove) == [ANN]
+    assert run_failing(r"INSERT INTO \w+\.accountindex", *add, after=1) == ([ANN], [ANN])
     assert b"still has users" in server.cli("domain", "remove", DOMAIN, check=False).stderr
-    assert run_failing(r"DELETE FROM \w+\.accountindex", *remove) == []
+    assert run_failing(r"DELETE FROM \w+\.user ", *remove) == ([], [ANN])  # the id has ended
+    assert run_failing(r"DELETE FROM \w+\.accountindex", *remove) == ([], [])
     server.cli("domain", "remove", DOMAIN)
 
 
@@ -191,8 +192,8 @@ def test_a_users_backup_has_the_same_rows_as_from_a_scan(stack, make_keyspace, s
     site.run("user", "rename", ANN, CY)
     site.schedule(CY, "friend@example.net", "later", 3600)
     site.server.stop()
-    session.execute(f"UPDATE {keyspace}.user SET algorithm = 'ldap', passwd = 'entry' WHERE name = %s", [CY])
-    session.execute(f"INSERT INTO {keyspace}.directorylink (id, name) VALUES ('entry', %s)", [CY])
+    session.execute(f"UPDATE {keyspace}.user SET algorithm = 'ldap', passwd = 'entry' WHERE name = %s", [ANN])  # the id
+    session.execute(f"INSERT INTO {keyspace}.directorylink (id, name) VALUES ('entry', %s)", [ANN])
 
     site.run("backup", site.backups / "index", "--keep", "1", "--user", ANN)
     truncate(session, site.server)
@@ -200,4 +201,4 @@ def test_a_users_backup_has_the_same_rows_as_from_a_scan(stack, make_keyspace, s
     rows = rows_of(site.backups / "index")
     assert rows == rows_of(site.backups / "scan")
     assert [table for table in rows if not rows[table]] == ["outboundDkimKey"]
-    assert {row[1] for row in rows["mailboxPathV3"]} >= {CY, f"{CY}#deleted"}
+    assert {row[1] for row in rows["mailboxPathV3"]} >= {ANN, f"{ANN}#deleted"}

@@ -55,7 +55,9 @@ def test_doctor_names_the_guardrails(tmp_path):
         assert "Cassandra has allow_filtering_enabled: false" in found and "Cassandra has read_consistency_levels_disallowed" in found
         assert found.count("Cassandra has ") == 2
         server.domain_add(DOMAIN)
-        server.alias_add(f"info@{DOMAIN}", f"nobody@{DOMAIN}")
+        server.domain_add("other.example")
+        server.user_add("ann@other.example", "correct-horse-battery")
+        server.alias_add(f"info@{DOMAIN}", "ann@other.example")
         server.cli("domain", "remove", DOMAIN)
         assert b"Querying with ALLOW FILTERING is not allowed" in server.cli("check", "--wait", "1", check=False).stderr
 

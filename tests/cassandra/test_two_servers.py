@@ -5,10 +5,11 @@ import concurrent.futures
 import contextlib
 import itertools
 import json
+import poplib
 import smtplib
-import subprocess
 import threading
 import time
+import types
 import uuid
 
 import pytest
@@ -16,7 +17,7 @@ from cassandra.query import BatchStatement, BatchType
 from one_node import DATACENTER, DOMAIN, make_old, on_cassandra
 
 from support.account import Account
-from support.cql_relay import CqlRelay
+from support.cql_relay import CqlRelay, unknown_error
 from support.imap import Client
 from support.posthouse import Server
 from support.process import until
@@ -174,35 +175,117 @@ def test_a_folder_and_a_user_can_be_removed_while_mail_keeps_arriving(pair):
     assert folders(one, user) == folders(other, user) == {}
 
 
-@pytest.mark.parametrize("profile", ["deferred"])
-def test_another_server_completes_the_rename_of_a_killed_one(make_keyspace, profile):
-    settings = make_keyspace(profile=profile)
-    with Server(settings) as one, Server(settings) as other:
-        one.domain_add(DOMAIN)
-        user, name = new_user(one), new_name()
-        assert offer(one, user) == 250
-        with subprocess.Popen([one.binary, "--config", one.config_path, "user", "rename", user, name, "--no-alias"]):
-            until(lambda: f"the rename of {user}".encode() in other.cli("attention", check=False).stdout)
-            one.kill9()
-        until(lambda: other.events("command-completed"), 120)
-        assert Account(other, name, PASSWORD).count() == 1
-        assert offer(other, user) == 550
-        assert b"the rename of" not in other.cli("attention", check=False).stdout
-
-
-def test_a_hold_on_the_domain_ends_a_running_removal(make_keyspace, node, session):
+@pytest.fixture(scope="module")
+def relayed(make_keyspace, node, session):
+    """A server, and `late`, whose commands reach its keyspace through a relay."""
     settings = make_keyspace(profile="deferred")
-    with Server(settings) as server, contextlib.closing(CqlRelay(node, session, DATACENTER)) as relay:
+    keyspace = settings["cassandra"]["keyspace"]
+    with Server(settings) as server, contextlib.closing(CqlRelay(node, session, DATACENTER)) as relay, \
+            contextlib.closing(Server(on_cassandra(relay, keyspace, profile="deferred"))) as late:  # fmt: skip
         server.domain_add(DOMAIN)
-        user = new_user(server)
-        assert offer(server, user) == 250
-        relay.interruptions.append((r"DELETE FROM \w+\.mailboxPathV3", lambda: server.cli("hold", "add", DOMAIN, "--reason", "audit")))
-        with contextlib.closing(Server(on_cassandra(relay, settings["cassandra"]["keyspace"], profile="deferred"))) as remover:
-            removal = remover.cli("user", "remove", user, check=False)
-        assert not relay.interruptions and b"legal hold" in removal.stderr, removal
-        until(lambda: b"the removal of" not in server.cli("attention", check=False).stdout, SOON)
-        until(lambda: offer(server, user) == 250, SOON)
-        until(lambda: sum(folders(server, user).values()) == 2, SOON)
+        yield types.SimpleNamespace(server=server, late=late, relay=relay, keyspace=keyspace)
+
+
+def overtaken(relayed, statement, rival, *words, stdin=None):
+    """Runs a command that waits at STATEMENT until RIVAL has returned."""
+    relayed.relay.interruptions.append((statement, rival))
+    result = relayed.late.cli(*words, stdin=stdin, check=False, timeout=120)
+    assert not relayed.relay.interruptions, result
+    return result
+
+
+def users_of(server):
+    return server.cli("user", "list").stdout.decode().split()
+
+
+def repaired(server):
+    found = json.loads(server.cli("--json", "check", "--repair", "--wait", "1", timeout=240).stdout)
+    return {(item["kind"], item["user"]) for item in found if item["state"] == "repaired"}
+
+
+def test_another_server_completes_an_interrupted_removal(relayed, session):
+    server, user = relayed.server, new_user(relayed.server)
+    assert offer(server, user) == 250
+    with relayed.relay.failing(r"DELETE FROM \w+\.user ", unknown_error()):
+        assert b"the removal is incomplete" in relayed.late.cli("user", "remove", user, check=False).stderr
+    until(lambda: f"the removal of {user}".encode() in server.cli("attention", check=False).stdout)
+    until(lambda: server.events("command-completed"), 120)
+    assert offer(server, user) == 550
+    assert user not in [row.user for row in session.execute(f"SELECT user FROM {relayed.keyspace}.mailboxPathV3")]
+    assert b"the removal of" not in server.cli("attention", check=False).stdout
+
+
+def test_a_late_password_does_not_bring_a_removed_user_back(relayed, session):
+    server, user, stolen = relayed.server, new_user(relayed.server), "another-horse-battery"
+    overtaken(relayed, r"UPDATE \w+\.user SET passwd", lambda: server.user_remove(user),
+              "user", "passwd", user, "--password-stdin", stdin=stolen.encode())
+    row = f"SELECT name FROM {relayed.keyspace}.user WHERE name = '{user}'"
+    assert session.execute(row).one(), "the write came after the removal"
+    server.restart()
+    assert offer(server, user) == 550 and user not in users_of(server)
+    with pytest.raises(poplib.error_proto):
+        Account(server, user, stolen).count()
+    assert ("removed-user", user) in repaired(server)
+    assert not session.execute(row).one()
+    server.user_add(user, PASSWORD)
+    assert Account(server, user, PASSWORD).count() == 0
+
+
+def test_a_repair_removes_a_mailbox_that_was_created_after_its_user_was_removed(relayed, session):
+    server, user = relayed.server, new_user(relayed.server)
+
+    def rows():
+        return [row for table in ("mailbox", "mailboxPathV3") for row in session.execute(f"SELECT * FROM {relayed.keyspace}.{table}")
+                if user in str(row)]
+
+    server.cli("mailbox", "create", user, "Early")
+    overtaken(relayed, r"INSERT INTO \w+\.mailbox ", lambda: server.user_remove(user), "mailbox", "create", user, "Late")
+    assert rows()
+    assert user in [name for _, name in repaired(server)]
+    assert rows() == []
+
+
+@pytest.mark.parametrize("statement", [r"SELECT name FROM \w+\.user WHERE", r"INSERT INTO \w+\.annotation "], ids=["read", "write"])
+def test_a_late_removal_of_an_alias_leaves_its_address_to_a_new_user(relayed, statement):
+    server, target, name = relayed.server, new_user(relayed.server), new_name()
+    server.alias_add(name, target)
+
+    def reuse():
+        server.cli("alias", "remove", name, target)
+        server.user_add(name, PASSWORD)
+
+    overtaken(relayed, statement, reuse, "alias", "remove", name, target)
+    server.restart()
+    assert offer(server, name) == 250 and Account(server, name, PASSWORD).count() == 1
+
+
+def test_a_repair_keeps_an_account_whose_address_was_overwritten(relayed, session):
+    """After a link failure, the later of two rows for the address wins."""
+    server, user, other = relayed.server, new_user(relayed.server), new_user(relayed.server)
+    assert offer(server, user) == 250
+    server.user_remove(other)
+    table, now = f"{relayed.keyspace}.annotation", int(time.time() * 1e6)
+    states = next(row.mailboxid for row in session.execute(f"SELECT mailboxId, key FROM {table}") if row.key == f"1/{other}")
+    session.execute(f"INSERT INTO {table} (mailboxId, key, value) VALUES (%s, %s, %s)",
+                    [states, f"1/{user}", f"{now}\n{user}#{now}\n{user}"])
+    server.restart()
+    repaired(server)
+    [aside] = [name for name in users_of(server) if name.startswith(user.replace(f"@{DOMAIN}", "-"))]
+    assert folders(server, aside) == {"INBOX": 1}
+    assert b"was given to two people" in server.cli("attention", check=False).stdout
+
+
+def test_a_hold_on_the_domain_ends_a_running_removal(relayed):
+    server, user = relayed.server, f"ann@held.{DOMAIN}"
+    server.domain_add(f"held.{DOMAIN}")
+    server.user_add(user, PASSWORD)
+    assert offer(server, user) == 250
+    removal = overtaken(relayed, r"DELETE FROM \w+\.mailboxPathV3", lambda: server.cli("hold", "add", f"held.{DOMAIN}", "--reason", "audit"),
+                        "user", "remove", user)
+    assert b"legal hold" in removal.stderr, removal
+    until(lambda: b"the removal of" not in server.cli("attention", check=False).stdout, SOON)
+    until(lambda: offer(server, user) == 250, SOON)
+    until(lambda: sum(folders(server, user).values()) == 2, SOON)
 
 
 def hide(server, session, user, name):
@@ -231,9 +314,9 @@ def test_a_repair_keeps_an_inbox_that_has_lost_its_row_and_whose_name_was_remove
     server.user_remove(user)
     server.user_add(user, PASSWORD)
     assert offer(server, user) == 250
-    where = f"FROM {server.keyspace}.mailboxPathV3 WHERE namespace = '#private' AND user = %s AND mailboxName = 'INBOX'"
     server.cli("user", "rename", user, name, "--no-alias")
-    inbox = session.execute(f"SELECT mailboxId {where}", [name]).one().mailboxid
+    [inbox] = [row.mailboxid for row in session.execute(f"SELECT * FROM {server.keyspace}.mailboxPathV3")
+               if row.user.startswith(f"{user}#") and row.mailboxname == "INBOX"]
     session.execute(f"DELETE FROM {server.keyspace}.mailbox WHERE id = %s", [inbox])
     server.cli("fix-pop3-inconsistencies", "--rate", "0", "--wait", "1", timeout=120)
     assert session.execute(f"SELECT * FROM {server.keyspace}.pop3metadata WHERE mailboxId = %s", [inbox]).one()
@@ -248,7 +331,7 @@ def test_hidden_mail_of_an_earlier_release_never_goes_to_the_next_holder(pair, s
         server.user_add(user, PASSWORD)
     found = json.loads(server.cli("--json", "solve-mailbox-inconsistencies", "--rate", "0", "--wait", "1").stdout)
     assert {(item["kind"], item["state"], item["user"]) for item in found} >= {
-        ("mailbox-orphan", "repaired", removed), ("mailbox-nameless", "repaired", renamed)}
+        ("mailbox-orphan", "repaired", removed), ("mailbox-nameless", "repaired", name)}
     assert (folders(server, removed), folders(server, renamed), folders(server, name)) == ({}, {}, {"Lists": 1})
     assert not session.execute(f"SELECT * FROM {server.keyspace}.pop3metadata WHERE mailboxId = %s", [orphan]).one()
 

@@ -18,6 +18,7 @@ from support.imap import Client, Ended
 from support.process import until
 
 PASSWORD = "correct-horse-battery"
+NEXT_PASSWORD = "next-horse-battery"
 MAIL = b"Subject: tea\r\n\r\nAssam\r\n"
 FILING = b'require ["fileinto", "mailbox"]; fileinto :create "Lists";'
 CUT_SECONDS = 70
@@ -67,6 +68,7 @@ def prepare(one, other):
     one.alias_add(address("locked"), address("thief"), "forward")
     one.cli("app-password", "create", address("locked"), "phone")
     one.receive("renamed")
+    one.receive("removed")
     one.user_remove(address("removed"))
     with one.imap("twice") as client:
         client.command(b"RENAME Lists Old")
@@ -98,13 +100,16 @@ def story(running_cluster, keyspaces):
             running_cluster.cut()
         stack.callback(running_cluster.heal)
         seen.rename_status = renaming.returncode
+        for place in seen.places:
+            place.receive("renamed")
+            place.receive("moved")
         one.cli("user", "passwd", address("robbed"), "--password-stdin", stdin=b"another-horse-battery")
         one.cli("user", "suspend", address("suspended"), check=False)
         changed = time.monotonic()
         change_folders(one, other)
         one.cli("mailbox", "create", address("robbed"), "New")
         seen.sharing = one.cli("mailbox", "grant", address("robbed"), "New", address("thief"), "lr", check=False, timeout=120)
-        seen.reused = one.add("removed", PASSWORD, "--force")
+        seen.reused = one.add("removed", NEXT_PASSWORD, "--force")
         seen.lockdown = one.cli("user", "lockdown", address("locked"), check=False, timeout=120)
         seen.locked = json.loads(one.cli("--json", "user", "show", address("locked")).stdout)
         seen.retention = one.cli("retention", "apply", "--yes", check=False)
@@ -144,11 +149,11 @@ def test_rules_are_not_applied_without_every_datacenter(story):
     assert story.retention.returncode == UNAVAILABLE and b"every datacenter" in story.retention.stderr, story.retention.stderr
 
 
-def test_a_server_completes_the_interrupted_rename(story):
-    assert story.rename_status == UNAVAILABLE and f"the rename of {address('renamed')}" in story.attention
+def test_a_rename_just_before_the_cut_holds_on_both_sides(story):
+    assert story.rename_status == 0
     for place in story.places:
-        until(lambda place=place: place.admits("moved"), 120)
-        assert place.folders(address("moved")) == {"INBOX": 1}
+        assert place.admits("moved") and not place.admits("renamed")
+        until(lambda place=place: place.folders(address("moved")) == {"INBOX": 5}, 120)
 
 
 def test_a_lockdown_does_what_it_can(story):
@@ -163,8 +168,10 @@ def test_a_new_mailbox_is_shared_only_with_every_datacenter(story):
     story.one.cli("mailbox", "grant", address("robbed"), "New", address("thief"), "lr")
 
 
-def test_the_name_of_a_removed_user_needs_every_datacenter(story):
-    assert story.reused.returncode == UNAVAILABLE and b"removed user" in story.reused.stderr, story.reused
+def test_the_name_of_a_removed_user_can_be_given_by_force(story):
+    assert story.reused.returncode == 0, story.reused
+    until(lambda: story.other.admits("removed", NEXT_PASSWORD), 120)
+    assert not story.other.admits("removed") and story.other.folders(address("removed")) == {}
 
 
 def test_a_user_is_added_only_by_force(story):

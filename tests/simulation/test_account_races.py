@@ -82,6 +82,25 @@ def test_a_frozen_session_does_not_reach_the_next_holder(simulator, request_):
     assert simulator.run(Plan.parse(text)).violations == []
 
 
+def deliveries(simulator, steps):
+    """Returns how the deliveries among STEPS have ended."""
+    run = simulator.run(Plan.parse(f"site profile=deferred servers=3 nodes=1 delay_ms=1 schedule=2\n{steps}"), "steps")
+    assert run.violations == [], steps
+    return [line.rpartition(": ")[2] for line in run.trace if " deliver m" in line][:steps.count(" deliver ")]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("before", ["", "+6 a rename-user ann dan\n+60 a rename-user dan ann\n+60 a rename-user ann dan\n"],
+                         ids=["new name", "former name"])  # fmt: skip
+def test_an_address_that_stays_is_never_refused_during_a_rename(simulator, before):
+    """Each delivery comes from a cold cache. Server c lags by a poll, and the writes reach server b out of order."""
+    rename = "dan ann" if before else "ann dan"
+    for server in "bc":
+        for delay in (0.05, 0.5, 1.5, 2.5, 3.5, 4.5, 6):
+            steps = f"{before}+60 a lag {8 if server == 'b' else 1}\n+{0 if server == 'b' else 5} a rename-user {rename}\n"
+            assert deliveries(simulator, f"{steps}+{delay} {server} deliver ann\n") == ["done"], (server, delay)
+
+
 CREATIONS = ("deliver ann", "jmap-submit ann friend", "append ann imap INBOX", "create-folder ann imap Lists", "import ann Lists")
 FIRST_USES = ("deliver ann", "read ann pop3", "rename-user ann eve")
 
