@@ -280,8 +280,7 @@ static void release_holds(const struct sim_step *step)
 static void change_alias(unsigned server, const char *alias, const char *target, bool adds)
 {
     const char *command = sim_printf("alias %s %s", adds ? "add" : "remove", sim_address(alias));
-    struct sim_event *event =
-        begin(server, command, target, "", (struct sim_event){adds ? SIM_ALIAS_ADD : SIM_COMMAND});
+    struct sim_event *event = begin(server, command, target, "", (struct sim_event){SIM_COMMAND});
     sim_effect(event, SIM_TARGET_OF, alias, adds ? SIM_ON : SIM_OFF);
     (void)finish(event, NULL);
 }

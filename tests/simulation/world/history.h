@@ -59,7 +59,6 @@ enum sim_variable {
 
 enum sim_event_kind {
     SIM_COMMAND, /* it only has effects */
-    SIM_ALIAS_ADD,
     SIM_LOGIN,
     SIM_ADMIN_LOGIN, /* a request with the admin token SOURCE */
     SIM_DELIVERY,    /* NAME is the recipient */

@@ -3,7 +3,6 @@
 #include "simulation/world/history.h"
 
 #define QUEUE_LIFETIME (120 * SIM_HOUR) /* outbound.lifetime_seconds */
-enum { ALIAS_DEPTH_MAX = 3 };
 
 /* ---- Recipients ---- */
 
@@ -36,8 +35,7 @@ static void add_person(struct sim_recipients *to, sim_set person, const struct s
     to->forwarders |= sends_on ? person : 0;
 }
 
-static void add_address(struct sim_recipients *to, const char *name, const struct sim_event *origin,
-                        unsigned depth)
+static void add_address(struct sim_recipients *to, const char *name, const struct sim_event *origin)
 {
     const sim_set holders = sim_values(SIM_HOLDER, name, 0, origin);
     sim_set targets = 0;
@@ -50,12 +48,6 @@ static void add_address(struct sim_recipients *to, const char *name, const struc
             continue;
         }
         targets |= event->people;
-        /* An alias of a name that nobody holds leads to whoever gets that name. */
-        if (event->kind == SIM_ALIAS_ADD && event->may_name_nobody && event->start <= origin->in_force &&
-            depth < ALIAS_DEPTH_MAX) {
-            add_address(to, event->name, origin, depth + 1);
-            to->is_certain = false;
-        }
     }
     for (sim_set left = (holders | targets) & ~SIM_NOBODY; left != 0;) {
         const sim_set person = sim_take(&left);
@@ -72,9 +64,9 @@ struct sim_recipients sim_recipients_of(const struct sim_event *origin)
 {
     struct sim_recipients to = {.is_certain = true};
     if (origin->kind == SIM_DELIVERY) {
-        add_address(&to, origin->name, origin, 0);
+        add_address(&to, origin->name, origin);
         if (origin->second_name != NULL) {
-            add_address(&to, origin->second_name, origin, 0);
+            add_address(&to, origin->second_name, origin);
         }
     } else {
         to.possible = origin->kind == SIM_APPEND ? origin->people : SIM_OUTSIDE;
