@@ -157,6 +157,9 @@ struct ph_delivery *ph_delivery_new(struct ph_deliveries *deliveries, const stru
         .account = ph_id_copy(arena, origin->account),
         .by = {.protocol = by->protocol == NULL ? "local" : by->protocol,
                .session = by->session,
+               .submitter = by->peer == NULL || !ph_id_is_set(origin->account)
+                                ? NULL
+                                : ph_arena_strdup(arena, ph_user_name(options->accounts, origin->account)),
                .peer = by->peer == NULL ? NULL : ph_arena_copy(arena, by->peer, sizeof *by->peer),
                .trace =
                    by->trace == NULL ? delivery->id_text : ph_arena_strdup(arena, ph_bytes_str(by->trace))},

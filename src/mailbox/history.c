@@ -81,7 +81,8 @@ static void put_by(struct ph_log_line *line, const struct ph_access *access)
                                        {"trace", by->trace},
                                        {"message_id", by->message_id},
                                        {"to", by->to},
-                                       {"from", by->from}};
+                                       {"from", by->from},
+                                       {"submitter", by->submitter}};
     for (size_t i = 0; i < sizeof optional / sizeof optional[0]; i++) {
         if (optional[i][1] != NULL) {
             ph_log_str(line, optional[i][0], optional[i][1]);

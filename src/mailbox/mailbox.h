@@ -80,6 +80,7 @@ struct ph_by {
     const char *message_id; /* its Message-ID field */
     const char *to;         /* the envelope recipient that the event is about */
     const char *from;       /* the address in its From field, unless that is the envelope sender */
+    const char *submitter;  /* the address of the user whose device PEER is */
 };
 
 /* On whose behalf something is done. Every entry point takes one; PH_EDENIED where it may not. */

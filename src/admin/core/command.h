@@ -142,6 +142,7 @@
       "add users who have no password; they receive mail but cannot log in yet")                              \
     X(WITH_PASSWORDS, "--with-passwords", 0, NULL, "also write the password hashes")                          \
     X(BY_EXPIRES, "--by-expires", 0, NULL, "delete the messages whose Expires field has passed")              \
+    X(SAME_OWNER, "--same-owner", 0, NULL, "the same people keep the domain, so lock no account")             \
     X(FORCE, "--force", 0, NULL, "skip the safety checks")                                                    \
     X(CUSTOMER, "--customer", 0, "NAME", "the customer that owns the domain together with others, or none")   \
     X(CHECK, "--check", 0, NULL, "act as a Nagios plugin: start with a summary, and exit with 0, 1, 2 or 3")

@@ -14,6 +14,7 @@
 #include "admin/operations/accounts/rename_changes.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/credential/tokens.h"
+#include "auth/credential/valid_after.h"
 #include "auth/roles.h"
 #include "base/local.h"
 
@@ -173,12 +174,13 @@ struct change {
     struct ph_bytes sibling; /* a domain that the present customer keeps, or empty */
     struct ph_bytes partner; /* a domain that the next customer has, or empty */
     bool is_leaving;         /* the present customer's administrators lose the domain */
+    bool has_new_owner; /* nothing that the present customer knows or has set up may give access any more */
     bool has_new_tenure;
     struct ph_customer_links links;
     json_t *revoked;
     json_t *losing;
     json_t *gaining;
-    json_t *staying;  /* those of a customer's only domain, if it does not change hands */
+    json_t *locked;
     json_t *widening; /* those of a lone domain, who get the domains of the next customer */
 };
 
@@ -225,12 +227,10 @@ static int survey(struct change *c)
 {
     struct ph_operation *op = c->op;
     PH_TRY(find_tenure(c));
-    PH_TRY(c->has_new_tenure ? ph_customer_links_find(op, c->domain, c->partner, &c->links) : PH_OK);
+    PH_TRY(c->has_new_tenure ? ph_customer_links_find(op, c->domain, c->partner, c->has_new_owner, &c->links)
+                             : PH_OK);
     if (c->is_leaving || c->partner.len > 0) {
         PH_TRY(ph_op_list_administrators(op, c->domain, c->partner, c->is_leaving ? c->losing : c->widening));
-    }
-    if (!c->is_leaving && ph_customer_name(op->admin->accounts, c->domain, &op->arena).len > 0) {
-        PH_TRY(ph_op_list_administrators(op, c->domain, PH_BYTES(""), c->staying));
     }
     if (c->partner.len > 0) {
         PH_TRY(ph_op_list_administrators(op, c->partner, c->domain, c->gaining));
@@ -269,6 +269,27 @@ static int find_revoked(const struct change *c)
     return PH_OK;
 }
 
+static int keep_user(struct ph_id user, void *users)
+{
+    return json_array_append_new(users, ph_op_string(user.text));
+}
+
+/* Starts a new epoch of each account, so that its password, credentials, forwards and scripts are off. A dry run only lists them. */
+static int lock_accounts(const struct change *c)
+{
+    struct ph_operation *op = c->op;
+    json_auto_t *users = json_array();
+    PH_TRY(c->has_new_owner ? ph_user_list(op->admin->accounts, c->domain, keep_user, users, op->err)
+                            : PH_OK);
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        const struct ph_id user = ph_id_stored(ph_op_bytes_of(json_array_get(users, i)));
+        PH_TRY(ph_op_flag(op, "dry-run") ? PH_OK
+                                         : ph_valid_after_set_now(op->admin->accounts, user, op->err));
+        json_array_append_new(c->locked, ph_op_address_json(op, user));
+    }
+    return PH_OK;
+}
+
 /* The tenure begins while the domain still has its customer, so that a repeated command cannot skip it. */
 static int apply(const struct change *c)
 {
@@ -278,6 +299,7 @@ static int apply(const struct change *c)
     PH_TRY(note_departure(op, c->domain));
     PH_TRY(c->is_leaving ? forget_administrators(op, c->domain, successor) : PH_OK);
     PH_TRY(c->has_new_tenure ? ph_domain_tenure_begin(op->admin->accounts, c->domain, op->err) : PH_OK);
+    PH_TRY(lock_accounts(c));
     PH_TRY(c->is_leaving ? ph_customer_set(op->admin->accounts, c->domain, PH_BYTES(""), op->err) : PH_OK);
     PH_TRY(find_revoked(c));
     if (c->is_leaving && c->partner.len > 0) {
@@ -306,14 +328,9 @@ static void report(const struct change *c)
     ph_op_put_list(op, "revoked", "These have also lost the former customer's other domains:", c->revoked);
     ph_op_put_list(op, "ended", "These links to the former customer end:", c->links.former);
     ph_op_put_list(op, "other_links", "These link the domain to others, and stay:", c->links.others);
-    if (json_array_size(c->staying) > 0) {
-        ph_op_warn(op,
-                   ph_arena_printf(
-                       &op->arena,
-                       "the domain keeps its administrators (%s), because its customer has no other domain: "
-                       "see `admin list` and `token list`",
-                       summarize(op, c->staying)));
-    }
+    ph_op_put_list(op, "outside_targets", "These targets outside the domain are removed:", c->links.outside);
+    ph_op_put_list(op, "held", "These are off until `user review` keeps them:", c->links.held);
+    ph_op_put_list(op, "locked", "These accounts need a new password, and `user review`:", c->locked);
     if (c->sibling.len == 0) {
         return;
     }
@@ -348,16 +365,17 @@ int ph_op_customer_set(struct ph_operation *op, struct ph_bytes domain)
     struct ph_bytes members = ph_customer_members(accounts, c.name, &op->arena);
     c.partner = ph_bytes_next_word(&members);
     c.sibling = ph_customer_other_domain(accounts, domain, &op->arena);
-    c.is_leaving = c.sibling.len > 0 || (present.len > 0 && c.name.len > 0);
+    c.has_new_owner = !ph_op_flag(op, "same-owner") && ph_domain_has_customer(accounts, domain);
+    c.is_leaving = c.has_new_owner || c.sibling.len > 0;
     json_auto_t *lists = json_pack("[[], [], [], [], []]");
     c.revoked = json_array_get(lists, 0);
     c.losing = json_array_get(lists, 1);
     c.gaining = json_array_get(lists, 2);
     c.widening = json_array_get(lists, 3);
-    c.staying = json_array_get(lists, 4);
+    c.locked = json_array_get(lists, 4);
     ph_customer_links_init(&c.links);
     result = survey(&c);
-    result = result == PH_OK && !ph_op_flag(op, "dry-run") ? apply(&c) : result;
+    result = result == PH_OK ? (ph_op_flag(op, "dry-run") ? lock_accounts : apply)(&c) : result;
     if (result == PH_OK) {
         report(&c);
     }

@@ -14,13 +14,15 @@
 
 void ph_customer_links_init(struct ph_customer_links *links)
 {
-    *links = (struct ph_customer_links){json_array(), json_array()};
+    *links = (struct ph_customer_links){json_array(), json_array(), json_array(), json_array()};
 }
 
 void ph_customer_links_fini(struct ph_customer_links *links)
 {
     json_decref(links->former);
     json_decref(links->others);
+    json_decref(links->outside);
+    json_decref(links->held);
     ph_array_fini(&links->items.list);
     ph_array_fini(&links->to_end);
 }
@@ -40,6 +42,20 @@ static void add_former(struct ph_operation *op, const struct ph_access_item *ite
     const int kind = item->kind->id;
     add_text(links->former, ph_op_describe_access(op, item));
     if (kind != PH_RECORD_REDIRECTS && kind != PH_RECORD_FILINGS) {
+        ph_array_push(&links->to_end, item);
+    }
+}
+
+/* ITEM leads out of a domain that gets a new owner. */
+static void add_unconfirmed(struct ph_operation *op, const struct ph_access_item *item,
+                            struct ph_customer_links *links)
+{
+    const int kind = item->kind->id;
+    const bool is_removed =
+        kind == PH_RECORD_ALIASES || kind == PH_RECORD_GROUPS ||
+        (kind == PH_RECORD_FORWARDS && ph_access_items_find(&links->items, item->owner) == NULL);
+    add_text(is_removed ? links->outside : links->held, ph_op_describe_access(op, item));
+    if (is_removed) {
         ph_array_push(&links->to_end, item);
     }
 }
@@ -89,7 +105,7 @@ static int add_postmaster(struct ph_operation *op, struct ph_bytes domain, json_
 }
 
 int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes partner,
-                           struct ph_customer_links *links)
+                           bool has_new_owner, struct ph_customer_links *links)
 {
     const struct ph_bytes members = ph_customer_domains(op->admin->accounts, domain, &op->arena);
     const struct ph_bytes next = ph_customer_domains(op->admin->accounts, partner, &op->arena);
@@ -116,7 +132,11 @@ int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, stru
                    (is_outbound || item->kind->is_rule ||
                     item->of[0] != '@') && /* add_inbound lists catch-alls */
                    (is_route || item->kind->id == PH_RECORD_SHARES || strchr(item->party, '@') != NULL)) {
-            add_text(links->others, ph_op_describe_access(op, item));
+            if (has_new_owner && is_outbound && !item->kind->is_rule) {
+                add_unconfirmed(op, item, links);
+            } else {
+                add_text(links->others, ph_op_describe_access(op, item));
+            }
         }
     }
     PH_TRY(add_postmaster(op, domain, links->others));

@@ -11,6 +11,9 @@ struct ph_customer_links {
     json_t *
         former; /* between the domain and its customer's other domains, in both directions; the change ends them */
     json_t *others; /* between the domain and anything else that its next customer does not own */
+    /* What a new owner must confirm is in these two instead. */
+    json_t *outside; /* targets of the domain's aliases and groups, which the change removes */
+    json_t *held;    /* forwards, redirects and shares of its accounts, which a new epoch turns off */
     struct ph_access_items items; /* of the customer */
     PH_ARRAY(const struct ph_access_item *) to_end;
 };
@@ -19,7 +22,7 @@ void ph_customer_links_init(struct ph_customer_links *links);
 void ph_customer_links_fini(struct ph_customer_links *links);
 /* PARTNER is a domain of the next customer, or empty. Both are canonical. */
 int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes partner,
-                           struct ph_customer_links *links) PH_MUST_USE;
+                           bool has_new_owner, struct ph_customer_links *links) PH_MUST_USE;
 int ph_customer_links_revoke(struct ph_operation *op, const struct ph_customer_links *links) PH_MUST_USE;
 
 /* Notes for `apply` that the mappings of DOMAIN, which is being removed, end with its tenure. */

@@ -14,6 +14,7 @@
 #include "admin/operations/accounts/domain_references.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/policy/rules.h"
+#include "admin/operations/queue/queue-private.h"
 #include "admin/operations/run.h"
 #include "base/array.h"
 #include "base/local.h"
@@ -166,9 +167,10 @@ static int preview(struct removal *r)
     json_object_update_new(
         op->result,
         json_pack("{s:o, s:I, s:I, s:I, s:I}", "notice",
-                  json_sprintf("The domain's DKIM keys and rules would be deleted, with users: %zu, "
-                               "messages: %llu, aliases and group members: %zu.",
-                               r->users.count, (unsigned long long)sum.messages, mappings),
+                  json_sprintf(
+                      "The domain's DKIM keys, rules and quarantined mail would be deleted, with users: %zu, "
+                      "messages: %llu, aliases and group members: %zu.",
+                      r->users.count, (unsigned long long)sum.messages, mappings),
                   "users", (json_int_t)r->users.count, "messages", (json_int_t)sum.messages, "bytes",
                   (json_int_t)sum.octets, "mappings", (json_int_t)mappings));
     ph_domain_references_report(references, true);
@@ -256,6 +258,8 @@ static int remove_all(struct removal *r)
 
     /* There may be many, and the command cannot be repeated once the row is gone. */
     result = result == PH_OK ? remove_rights_and_rules(r) : result;
+    uint64_t quarantined = 0;
+    result = result == PH_OK ? ph_op_queue_delete_quarantined(op, r->domain, &quarantined) : result;
     result = result == PH_OK ? remove_domain(r) : result;
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
@@ -263,6 +267,9 @@ static int remove_all(struct removal *r)
                        cause.text);
     }
     json_object_set_new(op->result, "removed_users", json_integer((json_int_t)r->users.count));
+    if (quarantined > 0) {
+        json_object_set_new(op->result, "deleted_from_quarantine", json_integer((json_int_t)quarantined));
+    }
     if (r->held_messages > 0) {
         json_object_set_new(op->result, "held_messages", json_integer(r->held_messages));
     }

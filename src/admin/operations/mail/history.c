@@ -88,6 +88,14 @@ static int hold(void *ctx, json_t *event)
     return PH_OK;
 }
 
+static int show(struct ph_operation *op, const json_t *event)
+{
+    const struct ph_grant *grant = op->request->grant;
+    const bool is_for_server = ph_op_flag(op, "here") && !ph_grant_is_limited(grant);
+    return ph_op_item(op, is_for_server ? json_deep_copy(event)
+                                        : ph_history_shown(grant, op->admin->accounts, event));
+}
+
 static int take_local(void *ctx, json_t *event)
 {
     struct search *search = ctx;
@@ -102,8 +110,7 @@ static int take_local(void *ctx, json_t *event)
     if (search->held != NULL) {
         return hold(search, event);
     }
-    return ph_op_item(search->op,
-                      ph_op_flag(search->op, "here") ? json_copy(event) : ph_history_shown(event));
+    return show(search->op, event);
 }
 
 /* ---- On other servers ---- */
@@ -176,7 +183,7 @@ static int list_cluster(struct search *search)
     ph_history_sort(search->held);
     hold_unanswered(search, &peers);
     for (size_t i = 0; result == PH_OK && i < json_array_size(search->held); i++) {
-        result = ph_op_item(search->op, ph_history_shown(json_array_get(search->held, i)));
+        result = show(search->op, json_array_get(search->held, i));
     }
     ph_history_peers_fini(&peers);
     return result;

@@ -78,16 +78,6 @@ struct ph_id ph_history_account(const json_t *event, const char *key)
     return ph_id_stored(ph_history_text(event, key));
 }
 
-json_t *ph_history_shown(const json_t *event)
-{
-    static const char *const keys[] = {"user_id", "to_user_id", "by_id", "owner_id"};
-    json_t *shown = json_deep_copy(event);
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
-        json_object_del(shown, keys[i]);
-    }
-    return shown;
-}
-
 json_t *ph_history_lookup(const json_t *ids, struct ph_bytes id)
 {
     return id.len == 0 ? NULL : json_object_getn(ids, (const char *)id.ptr, id.len);

@@ -41,8 +41,6 @@ bool ph_history_line_has_id(const struct ph_history_line *line, const json_t *id
 struct ph_bytes ph_history_text(const json_t *event, const char *key);
 /* Returns the account in the member KEY of EVENT, such as "user_id". It is not set if the event has only the address. */
 struct ph_id ph_history_account(const json_t *event, const char *key);
-/* Returns a copy of EVENT without those members, which only other servers may see. */
-json_t *ph_history_shown(const json_t *event);
 /* Returns the value of the set or table IDS for ID, or NULL. */
 json_t *ph_history_lookup(const json_t *ids, struct ph_bytes id);
 /* Returns the trace id of EVENT, or else the id of its message. Empty for a refusal that has neither. */

@@ -73,3 +73,19 @@ void ph_history_keep_visible(const struct ph_grant *grant, struct ph_accounts *a
     json_array_clear(events);
     json_array_extend(events, kept);
 }
+
+json_t *ph_history_shown(const struct ph_grant *grant, struct ph_accounts *accounts, const json_t *event)
+{
+    static const char *const internal[] = {"user_id", "to_user_id", "by_id", "owner_id", "submitter"};
+    const struct ph_bytes submitter = ph_history_text(event, "submitter");
+    json_t *shown = json_deep_copy(event);
+    for (size_t i = 0; i < sizeof internal / sizeof internal[0]; i++) {
+        json_object_del(shown, internal[i]);
+    }
+    if (submitter.len > 0 && ph_grant_is_limited(grant) &&
+        !ph_grant_covers_at(grant, accounts, submitter, arrival_of(event))) {
+        json_object_del(shown, "remote");
+        json_object_del(shown, "credential");
+    }
+    return shown;
+}

@@ -10,5 +10,7 @@
 bool ph_history_is_visible(const struct ph_grant *grant, struct ph_accounts *accounts, const json_t *event);
 /* Reduces the array EVENTS to those, and to what became of the mail that they put into the queue. */
 void ph_history_keep_visible(const struct ph_grant *grant, struct ph_accounts *accounts, json_t *events);
+/* Returns a copy of the visible EVENT without the ids of accounts, and without the device of a sender in another domain than GRANT's. */
+json_t *ph_history_shown(const struct ph_grant *grant, struct ph_accounts *accounts, const json_t *event);
 
 #endif

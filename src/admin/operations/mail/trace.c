@@ -144,7 +144,8 @@ static void inherit(json_t *message, const json_t *event)
 }
 
 /* Returns an array of messages with their events, in the order of their first events. */
-static json_t *group(json_t *events, const json_t *traces)
+static json_t *group(const struct ph_grant *grant, struct ph_accounts *accounts, json_t *events,
+                     const json_t *traces)
 {
     json_t *messages = json_array();
     json_auto_t *by_id = json_object();
@@ -161,7 +162,7 @@ static json_t *group(json_t *events, const json_t *traces)
             json_array_append_new(messages, message);
         }
         inherit(message, event);
-        json_array_append_new(json_object_get(message, "events"), ph_history_shown(event));
+        json_array_append_new(json_object_get(message, "events"), ph_history_shown(grant, accounts, event));
     }
     return messages;
 }
@@ -190,7 +191,7 @@ static int report(struct ph_operation *op, const struct ph_trace_filter *filter,
     const int result = collect(op, peers, keys, events, traces);
     const bool is_truncated = json_array_size(events) > PH_HISTORY_EVENTS_MAX;
     ph_history_keep_visible(&filter->grant, op->admin->accounts, events);
-    json_object_set_new(op->result, "messages", group(events, traces));
+    json_object_set_new(op->result, "messages", group(&filter->grant, op->admin->accounts, events, traces));
     json_object_set_new(op->result, "more", json_boolean(has_more));
     json_object_set_new(op->result, "truncated", json_boolean(is_truncated));
     json_object_set(op->result, "unanswered", peers->unanswered);

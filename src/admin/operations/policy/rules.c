@@ -257,26 +257,13 @@ static bool is_visible(const struct request *request, const struct ph_rule *rule
            ph_op_covers(request->op->request, ph_rule_name_of(&request->job, owner));
 }
 
-static int select_stored(struct request *request)
+/* Selects the rules of SUBJECT, or of any subject if it is empty, that have the given NAMES. */
+static void select_named(struct request *request, struct ph_bytes subject, const struct ph_rule_name *names)
 {
     const struct ph_rule_job *job = &request->job;
-    struct ph_rule_name names[PH_RULE_VALUE] = {0};
-    int result = PH_OK;
-    for (unsigned part = 0; result == PH_OK && part < PH_RULE_VALUE; part++) {
-        if (request->is_given[part]) {
-            result = ph_rule_spell(job, &request->fields[part], request->texts[part], &names[part]);
-        }
-    }
-    const unsigned forms = request->fields[PH_RULE_SUBJECT].forms;
-    struct ph_bytes subject = names[PH_RULE_SUBJECT].term;
-    if ((forms & PH_FORM_USER) != 0 || !ph_utf8_is_ascii(subject)) {
-        subject = PH_BYTES("");
-    } else if (names[PH_RULE_SUBJECT].form == PH_FORM_ADDRESS && (forms & PH_FORM_FOREIGN) == 0) {
-        subject = ph_term_holder(ph_user_id(job->admin->accounts, subject), job->arena);
-    }
     for (const struct ph_rule *rule =
              ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
-         result == PH_OK && rule != NULL; rule = rule->next) {
+         rule != NULL; rule = rule->next) {
         bool is_match = is_visible(request, rule);
         for (unsigned part = 0; is_match && part < PH_RULE_VALUE; part++) {
             is_match = !request->is_given[part] ||
@@ -287,7 +274,34 @@ static int select_stored(struct request *request)
             select_rule(request, *rule);
         }
     }
-    return result;
+}
+
+/* Looks the subject up where it can, so that the cost does not depend on the rules of others. */
+static int select_stored(struct request *request)
+{
+    const struct ph_rule_job *job = &request->job;
+    struct ph_rule_name names[PH_RULE_VALUE] = {0};
+    for (unsigned part = 0; part < PH_RULE_VALUE; part++) {
+        PH_TRY(request->is_given[part]
+                   ? ph_rule_spell(job, &request->fields[part], request->texts[part], &names[part])
+                   : PH_OK);
+    }
+    const unsigned forms = request->fields[PH_RULE_SUBJECT].forms;
+    const struct ph_bytes subject = names[PH_RULE_SUBJECT].term;
+    const bool has_id = names[PH_RULE_SUBJECT].form == PH_FORM_ADDRESS && (forms & PH_FORM_FOREIGN) == 0;
+    if (!ph_utf8_is_ascii(subject) && (forms & PH_FORM_USER) == 0) {
+        select_named(request, PH_BYTES(""), names); /* it may be stored in another spelling */
+    } else if (!has_id) {
+        select_named(request, subject, names);
+    } else {
+        const struct ph_address_row row = ph_address_row(ph_accounts_states(job->admin->accounts), subject);
+        select_named(request, ph_term_holder(row.id, job->arena), names);
+        select_named(request, ph_term_account(row.id, job->arena), names);
+        if (ph_id_is_set(row.previous) && !ph_id_eq(row.previous, row.id)) {
+            select_named(request, ph_term_account(row.previous, job->arena), names);
+        }
+    }
+    return PH_OK;
 }
 
 static int select_existing(struct request *request)

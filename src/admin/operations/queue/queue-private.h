@@ -40,6 +40,11 @@ const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t n
 int ph_op_queue_hold_user(struct ph_operation *op, struct ph_id user, const char *state, bool is_dry_run,
                           uint64_t *out_count) PH_MUST_USE;
 
+/* Deletes the quarantined mail for the addresses that end with DOMAIN, whose users are gone and whose tenure has ended. Adds the number
+ * of copies to *OUT_COUNT. */
+int ph_op_queue_delete_quarantined(struct ph_operation *op, struct ph_bytes domain,
+                                   uint64_t *out_count) PH_MUST_USE;
+
 /* Delivers the quarantined message ID, and deletes it from the queue. PH_ECONFLICT: no recipient accepts it. */
 int ph_op_queue_release_quarantined(struct ph_operation *op, const struct ph_uuid *id,
                                     struct ph_error *err) PH_MUST_USE;
