@@ -38,6 +38,30 @@ struct ph_bytes ph_domain_tenure_key(struct ph_accounts *accounts, struct ph_byt
                                                         ph_arena_strdup(arena, domain)));
 }
 
+struct ph_bytes ph_domain_ids(struct ph_accounts *accounts, struct ph_bytes domains, struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(ids, SIZE_MAX);
+    while (domains.len > 0) {
+        const struct ph_bytes domain = ph_bytes_next_word(&domains);
+        ph_buf_printf(&ids, "%s%llu@%.*s", ids.len > 0 ? " " : "", (unsigned long long)ph_domain_tenure_start_us(accounts, domain),
+                      (int)domain.len, (const char *)domain.ptr);
+    }
+    return ids.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&ids));
+}
+
+struct ph_bytes ph_domain_names(struct ph_accounts *accounts, struct ph_bytes ids, struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(names, SIZE_MAX);
+    for (struct ph_bytes rest = ids; rest.len > 0;) {
+        const struct ph_bytes id = ph_bytes_next_word(&rest);
+        if (ph_bytes_eq(id, ph_domain_ids(accounts, ph_domain_of(id), arena))) {
+            ph_buf_str(&names, names.len > 0 ? " " : "");
+            ph_buf_bytes(&names, ph_domain_of(id));
+        }
+    }
+    return names.len > 0 ? ph_arena_bytes(arena, ph_buf_view(&names)) : ids.len > 0 ? PH_NO_DOMAINS : PH_BYTES("");
+}
+
 /* The address of a user who is added in a later tenure has a row from that tenure (ph_user_plan_add). */
 bool ph_domain_tenure_excludes(struct ph_accounts *accounts, struct ph_bytes address, bool is_user,
                                uint64_t at_us)

@@ -19,6 +19,12 @@ uint64_t ph_domain_tenure_start_us(struct ph_accounts *accounts, struct ph_bytes
 struct ph_bytes ph_domain_tenure_key(struct ph_accounts *accounts, struct ph_bytes domain,
                                      struct ph_arena *arena);
 
+/* The id of a domain is "START@DOMAIN", so it ends with the tenure. Roles and tokens store ids. Lists are separated by spaces. */
+struct ph_bytes ph_domain_ids(struct ph_accounts *accounts, struct ph_bytes domains, struct ph_arena *arena);
+/* Returns the domains of those IDS that have not ended. If all have, it returns PH_NO_DOMAINS, because an empty list means all domains. */
+struct ph_bytes ph_domain_names(struct ph_accounts *accounts, struct ph_bytes ids, struct ph_arena *arena);
+#define PH_NO_DOMAINS PH_BYTES("(none)")
+
 /* Reports whether the domain of the canonical ADDRESS has changed hands since AT_US, and its present user did not have ADDRESS then. Such an
  * address may belong to another customer now. An ADDRESS that is no user must not be given as IS_USER. */
 bool ph_domain_tenure_excludes(struct ph_accounts *accounts, struct ph_bytes address, bool is_user,

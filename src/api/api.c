@@ -7,7 +7,6 @@
 
 #include <stdio.h>
 
-#include "account/customers.h"
 #include "admin/operations/permission.h"
 #include "api/api-private.h"
 #include "base/mem.h"
@@ -40,9 +39,8 @@ static int authenticate_token(struct ph_api_call *call, struct ph_bytes token)
     const struct ph_admin *admin = call->api->admin;
     struct ph_bytes name = {0};
     const int result =
-        ph_token_check(admin->db, admin->clock, token, &call->arena, &call->grant, &name, call->err);
+        ph_token_check(admin->accounts, admin->clock, token, &call->arena, &call->grant, &name, call->err);
     if (result == PH_OK) {
-        call->grant.domains = ph_customer_domains(admin->accounts, call->grant.domains, &call->arena);
         call->actor = ph_arena_printf(&call->arena, "token:%.*s", (int)name.len, (const char *)name.ptr);
     }
     return result;

@@ -5,9 +5,11 @@
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "admin/recovery/access_items.h"
+#include "auth/credential/tokens.h"
 #include "auth/grant.h"
 #include "base/local.h"
 #include "delivery/policy/policy.h"
+#include "upgrade/ids/table.h"
 #include "upgrade/upgrade.h"
 
 struct domains {
@@ -26,6 +28,58 @@ static int add_domain(struct ph_bytes domain, void *ctx)
     struct domains *domains = ctx;
     ph_array_push(&domains->list, ph_arena_bytes(domains->arena, domain));
     return PH_OK;
+}
+
+/* ---- The domains of roles and tokens ---- */
+
+/* Returns PREFIX, SEPARATOR and the ids of DOMAINS, or nothing if those are ids already or empty. */
+static struct ph_bytes with_ids(struct ph_accounts *accounts, struct ph_bytes prefix, const char *separator, struct ph_bytes domains, struct ph_arena *arena)
+{
+    return ph_bytes_find(domains, '@') < domains.len || domains.len == 0
+               ? PH_BYTES("")
+               : ph_bytes_str(ph_arena_printf(arena, "%s%s%s", ph_arena_strdup(arena, prefix), separator,
+                                              ph_arena_strdup(arena, ph_domain_ids(accounts, domains, arena))));
+}
+
+static int convert_role(const struct ph_upgrade_ids *ids, int state, struct ph_bytes name, struct ph_bytes value, struct ph_plan *plan, struct ph_error *err)
+{
+    (void)err;
+    const struct ph_bytes role = ph_bytes_next_word(&value);
+    value = with_ids(ids->upgrade->admin->accounts, role, " ", value, plan->arena);
+    if (value.len > 0) {
+        ph_upgrade_set_state(ids, plan, state, name, value);
+    }
+    return PH_OK;
+}
+
+/* Adds the hash and the new scopes of a token. */
+static int note_token(const struct ph_admin_token_row *row, void *ctx)
+{
+    struct domains *changes = ctx;
+    struct ph_bytes scopes = row->scopes;
+    const struct ph_bytes domains = ph_token_split_domains(&scopes);
+    scopes = with_ids(changes->accounts, scopes, PH_TOKEN_IN_DOMAINS, domains, changes->arena);
+    if (scopes.len > 0) {
+        ph_array_push(&changes->list, ph_arena_bytes(changes->arena, row->hash));
+        ph_array_push(&changes->list, scopes);
+    }
+    return PH_OK;
+}
+
+int ph_upgrade_domain_ids(const struct ph_upgrade *upgrade, struct ph_error *err)
+{
+    const struct ph_admin *admin = upgrade->admin;
+    PH_LOCAL_ARENA(arena);
+    PH_LOCAL(domains_fini) struct domains changes = {admin->accounts, &arena};
+    PH_TRY(ph_store_admin_token_list(admin->db, note_token, &changes, err));
+    for (size_t i = 0; i < changes.list.count; i += 2) {
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        ph_store_admin_token_set_scopes(&plan, changes.list.items[i], changes.list.items[i + 1]);
+        PH_TRY(ph_db_apply(admin->db, &plan, err));
+    }
+    const struct ph_upgrade_ids ids = {.upgrade = upgrade, .states = ph_accounts_states(admin->accounts)};
+    return ph_upgrade_each_state(&ids, PH_RULE_ADMINISTRATOR, convert_role, err);
 }
 
 /* ---- The customers of renames ---- */

@@ -7,6 +7,8 @@
 #include <sodium.h>
 
 #include "account/epoch.h"
+#include "account/customers.h"
+#include "account/domain_tenure.h"
 #include "auth/access.h"
 #include "auth/credential/user_tokens.h"
 #include "base/buf.h"
@@ -148,7 +150,7 @@ int ph_token_create(struct ph_accounts *accounts, const struct ph_clock *clock,
         .scopes = ph_bytes_str(ph_id_is_set(options->user)
                                    ? ph_arena_printf(&arena, "%s%.*s", OF_USER, (int)options->user.text.len,
                                                      (const char *)options->user.text.ptr)
-                                   : format_scopes(options->scopes, options->domains, &arena)),
+                                   : format_scopes(options->scopes, ph_domain_ids(accounts, options->domains, &arena), &arena)),
         .created_ms = now_ms,
         .expires_ms = options->days == 0 ? 0 : now_ms + options->days * DAY_MS,
     };
@@ -192,6 +194,11 @@ struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes)
     const struct ph_bytes stored = *scopes;
     scopes->len = (size_t)(limit - stored.ptr);
     return ph_bytes_from(stored, scopes->len + sizeof IN_DOMAINS - 1);
+}
+
+struct ph_bytes ph_token_domains(struct ph_accounts *accounts, struct ph_bytes *scopes, struct ph_arena *arena)
+{
+    return ph_customer_domains(accounts, ph_domain_names(accounts, ph_token_split_domains(scopes), arena), arena);
 }
 
 struct domain_search {
@@ -288,21 +295,24 @@ static int find_token(struct ph_db *db, const struct ph_clock *clock, struct ph_
                : ph_fail(err, PH_EDENIED, "malformed token");
 }
 
-int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
+int ph_token_check(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes text,
                    struct ph_arena *arena, struct ph_grant *out_grant, struct ph_bytes *out_name,
                    struct ph_error *err)
 {
     struct ph_admin_token_row row = {0};
     *out_grant = (struct ph_grant){0};
-    int result = find_token(db, clock, text, arena, &row, err);
+    int result = find_token(ph_accounts_db(accounts), clock, text, arena, &row, err);
     if (result != PH_OK) {
         return result;
     }
     if (ph_bytes_starts(row.scopes, ph_bytes_str(OF_USER))) {
         return ph_fail(err, PH_EDENIED, "this is a user's JMAP token, not an admin API token");
     }
+    out_grant->domains = ph_token_domains(accounts, &row.scopes, arena);
+    if (ph_bytes_eq(out_grant->domains, PH_NO_DOMAINS)) {
+        return ph_fail(err, PH_EDENIED, "the token's domains were removed or have changed hands");
+    }
     *out_name = row.name;
-    out_grant->domains = ph_token_split_domains(&row.scopes);
     return ph_token_scopes_parse(row.scopes, &out_grant->scopes, err);
 }
 

@@ -63,8 +63,8 @@ int ph_token_create(struct ph_accounts *accounts, const struct ph_clock *clock,
                     struct ph_error *err) PH_MUST_USE;
 /* PH_ENOTFOUND. */
 int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
-/* What TEXT may do, and whose it is (in ARENA). PH_EDENIED: it is no token, or one that has expired. */
-int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
+/* What TEXT may do, and whose it is (in ARENA). PH_EDENIED: it is no token, or one that has expired or has no domain left. */
+int ph_token_check(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes text,
                    struct ph_arena *arena, struct ph_grant *out_grant, struct ph_bytes *out_name,
                    struct ph_error *err) PH_MUST_USE;
 /* The user whose token TEXT is, and the token's name, in ARENA. PH_EDENIED as above, and if that account was removed. */
@@ -81,13 +81,16 @@ void ph_token_hash(struct ph_bytes text, uint8_t out_hash[PH_TOKEN_HASH]);
 int ph_token_check_hash(struct ph_accounts *accounts, const struct ph_clock *clock,
                         const uint8_t hash[PH_TOKEN_HASH], struct ph_id user,
                         struct ph_error *err) PH_MUST_USE;
-/* Cuts the domains off the stored SCOPES of a token, and returns them. They are empty for a token of all domains. */
+/* Cuts the ids of domains (account/domain_tenure.h) off the stored SCOPES of a token, and returns them.
+ * They are empty for a token of all domains. */
 struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes);
-/* Calls EACH for every token that names the canonical DOMAIN. */
+/* The same, but returns the present domains of their customers, or PH_NO_DOMAINS. */
+struct ph_bytes ph_token_domains(struct ph_accounts *accounts, struct ph_bytes *scopes, struct ph_arena *arena);
+/* Calls EACH for every token that has the id DOMAIN. */
 int ph_token_each_of_domain(struct ph_db *db, struct ph_bytes domain,
                             int (*each)(const struct ph_admin_token_row *row, void *ctx), void *ctx,
                             struct ph_error *err) PH_MUST_USE;
-/* Replaces DOMAIN by SUCCESSOR, which may be empty, in every token. A token that has no domain left is revoked. */
+/* Replaces the id DOMAIN by the id SUCCESSOR, which may be empty, in every token. A token that has no domain left is revoked. */
 int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_bytes successor,
                            struct ph_error *err) PH_MUST_USE;
 /* Adds to PLAN that the tokens of USER, who goes, go with him. */

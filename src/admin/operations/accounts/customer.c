@@ -50,8 +50,7 @@ static int note_token(const struct ph_admin_token_row *row, void *ctx)
     const struct token_search *search = ctx;
     struct ph_operation *op = search->op;
     struct ph_bytes scopes = row->scopes;
-    const struct ph_bytes domains = ph_token_split_domains(&scopes);
-    if (!ph_bytes_has_word(ph_customer_domains(op->admin->accounts, domains, &op->arena), search->other)) {
+    if (!ph_bytes_has_word(ph_token_domains(op->admin->accounts, &scopes, &op->arena), search->other)) {
         json_object_set_new_nocheck(search->names, text_of(op, row->name), json_true());
     }
     return PH_OK;
@@ -72,8 +71,8 @@ int ph_op_list_administrators(struct ph_operation *op, struct ph_bytes domain, s
     int result = PH_OK;
     for (struct ph_bytes rest = ph_customer_domains(op->admin->accounts, domain, &op->arena);
          result == PH_OK && rest.len > 0;) {
-        result =
-            ph_token_each_of_domain(op->admin->db, ph_bytes_next_word(&rest), note_token, &search, op->err);
+        const struct ph_bytes id = ph_domain_ids(op->admin->accounts, ph_bytes_next_word(&rest), &op->arena);
+        result = ph_token_each_of_domain(op->admin->db, id, note_token, &search, op->err);
     }
     for (void *at = json_object_iter(search.names); at != NULL;
          at = json_object_iter_next(search.names, at)) {
@@ -123,8 +122,9 @@ static int note_departure(struct ph_operation *op, struct ph_bytes domain)
  * SUCCESSOR is the exception, and may be empty. */
 static int forget_administrators(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes successor)
 {
-    PH_TRY(ph_token_forget_domain(op->admin->db, domain, successor, op->err));
-    return ph_roles_forget_domain(op->admin->accounts, domain, successor, op->err);
+    struct ph_accounts *accounts = op->admin->accounts;
+    PH_TRY(ph_token_forget_domain(op->admin->db, ph_domain_ids(accounts, domain, &op->arena), ph_domain_ids(accounts, successor, &op->arena), op->err));
+    return ph_roles_forget_domain(accounts, domain, successor, op->err);
 }
 
 int ph_op_customer_leave(struct ph_operation *op, struct ph_bytes domain)
@@ -290,6 +290,21 @@ static int lock_accounts(const struct change *c)
     return PH_OK;
 }
 
+/* A domain that joins others without leaving a customer keeps its administrators, so they get its next id. */
+static int begin_tenure(const struct change *c)
+{
+    struct ph_operation *op = c->op;
+    struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_bytes former = ph_domain_ids(accounts, c->domain, &op->arena);
+    PH_TRY(ph_domain_tenure_begin(accounts, c->domain, op->err));
+    if (c->is_leaving) {
+        return PH_OK;
+    }
+    const struct ph_bytes next = ph_domain_ids(accounts, c->domain, &op->arena);
+    PH_TRY(ph_token_forget_domain(op->admin->db, former, next, op->err));
+    return ph_roles_replace_id(accounts, former, next, op->err);
+}
+
 /* The tenure begins while the domain still has its customer, so that a repeated command cannot skip it. */
 static int apply(const struct change *c)
 {
@@ -298,7 +313,7 @@ static int apply(const struct change *c)
     PH_TRY(ph_customer_links_revoke(op, &c->links));
     PH_TRY(note_departure(op, c->domain));
     PH_TRY(c->is_leaving ? forget_administrators(op, c->domain, successor) : PH_OK);
-    PH_TRY(c->has_new_tenure ? ph_domain_tenure_begin(op->admin->accounts, c->domain, op->err) : PH_OK);
+    PH_TRY(c->has_new_tenure ? begin_tenure(c) : PH_OK);
     PH_TRY(lock_accounts(c));
     PH_TRY(c->is_leaving ? ph_customer_set(op->admin->accounts, c->domain, PH_BYTES(""), op->err) : PH_OK);
     PH_TRY(find_revoked(c));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Who may use the admin API, or a user's mail by JMAP. */
-#include "account/customers.h"
+#include "admin/account/account_data.h"
 #include "admin/core/time_range.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
@@ -44,6 +44,9 @@ int ph_op_token_create(struct ph_operation *op)
         (address.len > 0 || (options.scopes & PH_TOKEN_MIRROR) != 0)) {
         result = ph_fail(op->err, PH_EINVALID, "--domain cannot be used with --user or the scope mirror");
     }
+    if (result == PH_OK && options.domains.len > 0) {
+        result = ph_account_learn_changes(op->admin, op->err); /* the token gets the present ids of its domains */
+    }
     if (result == PH_OK) {
         result = ph_op_days_or(op, DAYS, DAYS_MAX, &options.days);
     }
@@ -68,7 +71,7 @@ static int each_token(const struct ph_admin_token_row *row, void *ctx)
     struct ph_operation *op = ctx;
     struct ph_bytes scopes = row->scopes;
     const struct ph_bytes domains =
-        ph_customer_domains(op->admin->accounts, ph_token_split_domains(&scopes), &op->arena);
+        ph_token_domains(op->admin->accounts, &scopes, &op->arena);
     const struct ph_id user = ph_token_user(scopes);
     if (ph_id_is_set(user)) {
         scopes =
