@@ -43,8 +43,9 @@ struct ph_bytes ph_domain_ids(struct ph_accounts *accounts, struct ph_bytes doma
     PH_LOCAL_BUF(ids, SIZE_MAX);
     while (domains.len > 0) {
         const struct ph_bytes domain = ph_bytes_next_word(&domains);
-        ph_buf_printf(&ids, "%s%llu@%.*s", ids.len > 0 ? " " : "", (unsigned long long)ph_domain_tenure_start_us(accounts, domain),
-                      (int)domain.len, (const char *)domain.ptr);
+        ph_buf_printf(&ids, "%s%llu@%.*s", ids.len > 0 ? " " : "",
+                      (unsigned long long)ph_domain_tenure_start_us(accounts, domain), (int)domain.len,
+                      (const char *)domain.ptr);
     }
     return ids.len == 0 ? PH_BYTES("") : ph_arena_bytes(arena, ph_buf_view(&ids));
 }
@@ -59,7 +60,9 @@ struct ph_bytes ph_domain_names(struct ph_accounts *accounts, struct ph_bytes id
             ph_buf_bytes(&names, ph_domain_of(id));
         }
     }
-    return names.len > 0 ? ph_arena_bytes(arena, ph_buf_view(&names)) : ids.len > 0 ? PH_NO_DOMAINS : PH_BYTES("");
+    return names.len > 0 ? ph_arena_bytes(arena, ph_buf_view(&names))
+           : ids.len > 0 ? PH_NO_DOMAINS
+                         : PH_BYTES("");
 }
 
 /* The address of a user who is added in a later tenure has a row from that tenure (ph_user_plan_add). */

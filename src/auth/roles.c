@@ -52,7 +52,8 @@ static bool is_in_effect(struct ph_account_states *states, struct ph_id user)
 /* Replaces the stored ids in ROLE by the domains of their customers. Returns false if all have ended. */
 static bool resolve_domains(struct ph_accounts *accounts, struct ph_role *role, struct ph_arena *arena)
 {
-    role->grant.domains = ph_customer_domains(accounts, ph_domain_names(accounts, role->grant.domains, arena), arena);
+    role->grant.domains =
+        ph_customer_domains(accounts, ph_domain_names(accounts, role->grant.domains, arena), arena);
     return !ph_bytes_eq(role->grant.domains, PH_NO_DOMAINS);
 }
 
@@ -62,11 +63,13 @@ bool ph_role_get(struct ph_accounts *accounts, struct ph_id user, struct ph_aren
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_bytes value = {0};
     return ph_account_state_is_used(states, PH_RULE_ADMINISTRATOR) &&
-                          ph_account_state_get(states, PH_RULE_ADMINISTRATOR, user.text, arena, &value) &&
-                          parse_value(value, out_role) && is_in_effect(states, user) && resolve_domains(accounts, out_role, arena);
+           ph_account_state_get(states, PH_RULE_ADMINISTRATOR, user.text, arena, &value) &&
+           parse_value(value, out_role) && is_in_effect(states, user) &&
+           resolve_domains(accounts, out_role, arena);
 }
 
-static int store(struct ph_account_states *states, struct ph_id user, struct ph_bytes value, struct ph_error *err)
+static int store(struct ph_account_states *states, struct ph_id user, struct ph_bytes value,
+                 struct ph_error *err)
 {
     PH_TRY(value.len > 0 ? ph_epoch_approve(states, user, PH_RULE_ADMINISTRATOR, value, err) : PH_OK);
     return ph_account_state_set(states, PH_RULE_ADMINISTRATOR, user.text, value, err);
@@ -159,7 +162,8 @@ int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain,
     return PH_OK;
 }
 
-int ph_roles_replace_id(struct ph_accounts *accounts, struct ph_bytes former, struct ph_bytes next, struct ph_error *err)
+int ph_roles_replace_id(struct ph_accounts *accounts, struct ph_bytes former, struct ph_bytes next,
+                        struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
     PH_LOCAL_ARENA(arena);
@@ -167,8 +171,10 @@ int ph_roles_replace_id(struct ph_accounts *accounts, struct ph_bytes former, st
     ph_account_state_each(states, PH_RULE_ADMINISTRATOR, PH_BYTES(""), collect, &listing);
     for (const struct ph_administrator *one = listing.first; one != NULL; one = one->next) {
         if (ph_bytes_has_word(one->role.grant.domains, former) && is_in_effect(states, one->user)) {
-            const struct ph_bytes ids = ph_grant_replace_domain(one->role.grant.domains, former, next, &arena);
-            const char *value = ph_arena_printf(&arena, "%s %s", one->role.name, ph_arena_strdup(&arena, ids));
+            const struct ph_bytes ids =
+                ph_grant_replace_domain(one->role.grant.domains, former, next, &arena);
+            const char *value =
+                ph_arena_printf(&arena, "%s %s", one->role.name, ph_arena_strdup(&arena, ids));
             PH_TRY(store(states, one->user, ph_bytes_str(value), err));
         }
     }

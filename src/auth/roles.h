@@ -42,6 +42,7 @@ struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_a
 int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_bytes successor,
                            struct ph_error *err) PH_MUST_USE;
 /* Replaces the id FORMER of a domain (account/domain_tenure.h) by NEXT in every role. */
-int ph_roles_replace_id(struct ph_accounts *accounts, struct ph_bytes former, struct ph_bytes next, struct ph_error *err) PH_MUST_USE;
+int ph_roles_replace_id(struct ph_accounts *accounts, struct ph_bytes former, struct ph_bytes next,
+                        struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -33,15 +33,18 @@ static int add_domain(struct ph_bytes domain, void *ctx)
 /* ---- The domains of roles and tokens ---- */
 
 /* Returns PREFIX, SEPARATOR and the ids of DOMAINS, or nothing if those are ids already or empty. */
-static struct ph_bytes with_ids(struct ph_accounts *accounts, struct ph_bytes prefix, const char *separator, struct ph_bytes domains, struct ph_arena *arena)
+static struct ph_bytes with_ids(struct ph_accounts *accounts, struct ph_bytes prefix, const char *separator,
+                                struct ph_bytes domains, struct ph_arena *arena)
 {
     return ph_bytes_find(domains, '@') < domains.len || domains.len == 0
                ? PH_BYTES("")
-               : ph_bytes_str(ph_arena_printf(arena, "%s%s%s", ph_arena_strdup(arena, prefix), separator,
-                                              ph_arena_strdup(arena, ph_domain_ids(accounts, domains, arena))));
+               : ph_bytes_str(
+                     ph_arena_printf(arena, "%s%s%s", ph_arena_strdup(arena, prefix), separator,
+                                     ph_arena_strdup(arena, ph_domain_ids(accounts, domains, arena))));
 }
 
-static int convert_role(const struct ph_upgrade_ids *ids, int state, struct ph_bytes name, struct ph_bytes value, struct ph_plan *plan, struct ph_error *err)
+static int convert_role(const struct ph_upgrade_ids *ids, int state, struct ph_bytes name,
+                        struct ph_bytes value, struct ph_plan *plan, struct ph_error *err)
 {
     (void)err;
     const struct ph_bytes role = ph_bytes_next_word(&value);

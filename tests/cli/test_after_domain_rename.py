@@ -109,6 +109,15 @@ def test_the_backup_and_the_restore_of_a_renamed_domain_say_what_to_do(site):
     assert site.receive(f"info@{NEW}", "back") == 250 and site.inbox(f"ann@{NEW}") == ["back"]
 
 
+def test_a_user_who_is_restored_by_the_old_name_returns_to_the_new_domain(site):
+    [ann] = customer(site, OLD, "ann")
+    assert site.receive(ann, "before") == 250
+    run_all(site, f"backup {site.backups}/all\ndomain rename {OLD} {NEW}\nuser remove ann@{NEW} --yes")
+    site.run("restore", site.backups / "all", "--user", ann)
+    assert [site.receive(f"ann@{domain}", domain) for domain in (NEW, OLD)] == [250, 250]
+    assert site.inbox(f"ann@{NEW}") == ["before", NEW, OLD]
+
+
 def test_the_old_domain_keeps_its_legal_hold(site):
     customer(site, OLD, "ann")
     hold = site.json("hold", "add", OLD, "--reason", "a lawsuit")["id"]

@@ -319,8 +319,8 @@ def test_a_certificate_does_not_open_an_account_of_the_next_customer(serve, ca, 
     server.cli("domain", "set", "example.org", "--customer", "second")
     if not has_user:
         server.user_add(name, PASSWORD)
-    assert external(server, "imap", old) == (logins.OK if has_user else logins.DENIED)  # an account moves with its credentials
-    assert external(server, "imap", ca.issue("new", name, since=0)) == logins.OK
+    assert external(server, "imap", old) == logins.DENIED
+    until(lambda: external(server, "imap", ca.issue("new", name, since=0)) == logins.OK)  # the second of the change counts as before it
 
 
 def test_a_certificate_does_not_open_a_shared_mailbox(serve, ca):

@@ -11,6 +11,8 @@ from support import damage, domain_rename
 from support.delegation import client
 from support.domain_rename import NEW, OLD, fields, run_all
 from support.hosting import OUTSIDE, customer, others, sized
+from support.logins import OK
+from support.metrics import metrics_of
 from support.site import DOMAIN, PASSWORD, STRANGER, Site
 
 pytestmark = pytest.mark.asan
@@ -53,7 +55,7 @@ def test_the_domains_of_a_customer_are_isolated_together(site):
 
     site.run("domain", "set", "all", "--isolation", "off")
     site.run("domain", "set", "a.example", "--isolation", "on")
-    site.run("domain", "set", "a2.example", "--customer", "none", "--force")
+    site.run("domain", "set", "a2.example", "--customer", "none", "--force", "--same-owner")
     assert others(site.server, amy) == [] and site.json("domain", "show", "a2.example")["isolated"]
 
 
@@ -161,7 +163,7 @@ def test_administrators_stay_with_their_customer(site):
     first, second = (client(site.server, domain, domains=[domain]) for domain in ("a2.example", "b.example"))
     assert "token a2.example" in site.refusal("domain", "set", "a2.example", "--customer", "one")
     assert site.json("domain", "set", "a2.example", "--customer", "one", "--force")["widening"] == ["token a2.example"]
-    assert first.get("/users") == [{"username": ann}, {"username": amy}]
+    assert first.get("/users") == [{"username": ann}, {"username": amy}] and site.login(amy) == OK
     for caller in (first, client(site.server, "accounts", "accounts")):
         assert caller.status("PUT", "/domains/a.example/settings", {"customer": "two"}) == 403
         assert caller is not first or caller.status("POST", "/domains/a.example/rename/c.example") == 403
@@ -187,6 +189,30 @@ def test_administrators_stay_with_their_customer(site):
     site.run("domain", "remove", "b.example", "--with-users", "--yes")
     site.server.domain_add("b.example")
     assert second.status("GET", "/domains") == 401 and site.json("domain", "show", "b.example")["customer"] is None
+
+
+def test_a_role_survives_when_its_lone_domain_joins_a_customer(site):
+    [ann], _ = customer(site, "a.example", "ann"), customer(site, "b.example", "bob")
+    run_all(site, f"""
+        domain set b.example --customer two
+        admin add {ann} --role auditor --domain a.example
+        domain set a.example --customer two --force
+    """)
+    assert fields(site, "admin", "user", "domains") == [(ann, "a.example,b.example")]
+
+
+@pytest.mark.parametrize("change", ["domain set a.example --customer two", "domain remove a.example --yes\ndomain add a.example"])
+def test_a_role_or_a_token_that_the_sweep_misses_matches_nothing(site, change):
+    [bob] = customer(site, "b.example", "bob")
+    run_all(site, f"domain add a.example\ndomain set a.example --customer one\nadmin add {bob} --role auditor --domain a.example")
+    only, both = client(site.server, "only", domains=["a.example"]), client(site.server, "both", domains=["a.example", "b.example"])
+    change_store(site, "CREATE TABLE tokens AS SELECT * FROM admintoken", "CREATE TABLE roles AS SELECT * FROM annotation WHERE key LIKE 'M/%'")
+    run_all(site, change)
+    change_store(site, "REPLACE INTO admintoken SELECT * FROM tokens", "REPLACE INTO annotation SELECT * FROM roles",
+                 "DROP TABLE tokens", "DROP TABLE roles")
+    only.address = both.address = site.server.address("admin", "none")
+    assert fields(site, "token", "name", "domains") == [("both", "b.example"), ("only", "(none)")] and site.json("admin", "list") == []
+    assert (only.status("GET", "/domains"), both.get("/domains")) == (401, ["b.example"])
 
 
 def test_a_domain_moves_whole_and_back(site):
@@ -240,6 +266,24 @@ def test_an_interrupted_rename_keeps_the_rules_and_is_completed_by_repeating_it(
     site.run("task", "await", site.run("task", "submit", "domain", "rename", OLD, NEW).strip())
     assert "domain rename" not in site.run("attention")
     domain_rename.check_moved(site, hold)
+
+
+def test_a_rename_needs_a_linear_number_of_statements(site):
+    def statements():
+        return sum(metrics_of(site.server).by("posthouse_statements_total", "statement").values())
+
+    def cost(count):
+        users = [f"u{number}@old{count}.example" for number in range(count)]
+        file = site.backups / "site.json"
+        file.write_text(json.dumps({"domains": [f"old{count}.example"], "users": {user: {} for user in users},
+                                    "aliases": {f"{tag}-{user}": [user] for user in users for tag in "abc"}}))
+        site.run("apply", file)
+        before = statements()
+        assert site.json("domain", "rename", f"old{count}.example", f"new{count}.example")["users"] == count
+        return statements() - before
+
+    small, large = cost(20), cost(120)
+    assert 20 < small and large <= 6.3 * small
 
 
 def test_the_new_domain_must_be_free(site):
@@ -314,22 +358,19 @@ def test_a_customer_with_one_domain_keeps_its_token_through_new_names(site):
     owner = client(site.server, "owner", domains=["a.example"])
     site.run("domain", "rename", "a.example", "b.example")
     site.run("domain", "remove", "a.example", "--yes")
-    first = site.server.cli("domain", "set", "b.example", "--customer", "none")
-    assert "keeps its administrators (token owner)" in first.stderr.decode()
-    give(site, "two", "b.example")
+    assert site.json("domain", "set", "b.example", "--customer", "two", "--same-owner")["locked"] == []
+    assert site.login("ann@b.example") == OK
     assert owner.get("/domains") == ["b.example"] and site.json("domain", "show", "b.example")["customer"] == "two"
 
 
-@pytest.mark.parametrize("site", [4], indirect=True)
-def test_the_only_domain_of_a_customer_changes_hands_even_if_the_next_customer_is_new(site):
+@pytest.mark.parametrize("name", ["two", "none"])
+def test_the_only_domain_of_a_customer_changes_hands_even_if_the_next_customer_is_new(site, name):
     [ann], [bob] = customer(site, "a.example", "ann"), customer(site, "b.example", "bob")
     give(site, "one", "a.example")
     site.run("admin", "add", bob, "--role", "auditor", "--domain", "a.example")
     former = client(site.server, "former", domains=["a.example"])
     assert site.receive(ann) == 250
-    alone = site.server.cli("domain", "set", "a.example", "--customer", "none", "--dry-run")
-    assert f"keeps its administrators (auditor {bob} and 1 more)" in alone.stderr.decode()
-    assert site.json("domain", "set", "a.example", "--customer", "two")["losing"] == [f"auditor {bob}", "token former"]
+    assert site.json("domain", "set", "a.example", "--customer", name)["losing"] == [f"auditor {bob}", "token former"]
     assert former.status("GET", "/domains") == 401 and site.json("admin", "list") == []
     assert site.json("trace", "--to", ann)["messages"] != []
     assert client(site.server, "next", domains=["a.example"]).get(f"/trace?recipient={ann}")["messages"] == []

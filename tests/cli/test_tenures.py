@@ -10,11 +10,12 @@ from support.domain_rename import fields, run_all
 from support.domain_reuse import POSTMASTER
 from support.logins import DENIED, OK
 from support.process import until
-from support.site import SLOW, STRANGER, letter
+from support.site import PASSWORD, SLOW, STRANGER, is_closed, letter
 from support.tenures import AL, AMY, BEA, BEN, OUTSIDE, SAM, make_site, warning
 
 pytestmark = pytest.mark.asan
-GIVE = "domain set shop.test --customer bank"
+HAND_OVER = "domain set shop.test --customer bank"
+GIVE = f"{HAND_OVER} --same-owner"  # locks no account, so only the new tenure keeps the customers apart
 REUSE = "domain remove shop.test --with-users --yes\ndomain add shop.test\n" + GIVE
 
 
@@ -25,7 +26,7 @@ def site():
 
 
 def test_undoing_a_change_of_customer_leaves_no_rights_behind(site):
-    run_all(site, "domain set bank.test --customer none\nadmin add master@example.org --role helpdesk --domain bank.test")
+    run_all(site, "domain set bank.test --customer none --same-owner\nadmin add master@example.org --role helpdesk --domain bank.test")
     run_all(site, f"domain set bank.test --customer acme --force\nadmin add {AL} --role helpdesk --domain bank.test")
     late = client(site.server, "late", domains=["bank.test"])
     assert len(site.json("domain", "set", "bank.test", "--customer", "none")["revoked"]) == 4
@@ -34,7 +35,7 @@ def test_undoing_a_change_of_customer_leaves_no_rights_behind(site):
 
 
 def test_a_domain_that_has_its_customers_name_leaves_the_others_together(site):
-    run_all(site, "domain set bank.test --customer none\ndomain rename bank.test mid.test\ndomain rename mid.test new.test")
+    run_all(site, "domain set bank.test --customer none --same-owner\ndomain rename bank.test mid.test\ndomain rename mid.test new.test")
     assert site.json("domain", "set", "mid.test", "--customer", "none", "--force")["ended"] == [
         f"alias {name}@mid.test to {name}@new.test" for name in ("bea", "ben")]
     assert site.bank.get("/domains") == ["bank.test", "new.test"] and site.login(BEA) == OK
@@ -60,6 +61,30 @@ def test_held_mail_of_an_earlier_tenure_reaches_only_its_accounts(site, change, 
     site.settle()
     assert site.inbox("info@shop.test" if successor == "user" else BEA) == []
     assert change == REUSE or site.inbox(SAM) == ["secret"]
+
+
+def quarantine(site, *recipients):
+    assert site.send(STRANGER, recipients, letter("held"), protocol="lmtp").startswith("250")
+
+
+def test_quarantined_mail_goes_with_its_domain(site):
+    site.add("moves@shop.test")
+    run_all(site, f"alias add info@shop.test {SAM}\nalias add @shop.test {SAM}")
+    for recipients in (["info@shop.test"], ["any@shop.test"], [SAM, BEA], ["moves@shop.test"]):
+        quarantine(site, *recipients)
+    site.run("user", "rename", "moves@shop.test", "moved@acme.test")
+    assert site.json("domain", "remove", "shop.test", "--with-users", "--yes")["deleted_from_quarantine"] == 3
+    site.run("queue", "release", "--state", "quarantined")
+    site.settle()
+    assert site.inbox(BEA) == site.inbox("moved@acme.test") == ["held"] and site.relay.received == []
+
+
+@pytest.mark.parametrize("source", ["info@lone.test", "@lone.test"])
+def test_erase_names_the_quarantined_mail_for_an_alias_of_a_removed_domain(site, source):
+    run_all(site, f"domain add lone.test\nalias add {source} {BEA}")
+    quarantine(site, "info@lone.test")
+    site.run("domain", "remove", "lone.test", "--yes")
+    assert b"1 message for the removed recipient info@lone.test" in site.server.cli("erase", check=False).stdout
 
 
 def test_held_mail_follows_a_domain_that_was_renamed_and_removed(site):
@@ -101,6 +126,41 @@ def test_a_change_of_customer_lists_and_ends_its_links(site):
     assert site.json("user", "show", SAM)["shares"] == []
 
 
+@pytest.mark.parametrize("name", ["bank", "none"])
+def test_the_former_customer_neither_logs_in_nor_gets_the_mail_of_the_next(site, name):
+    run_all(site, f"""
+        alias add out@shop.test {OUTSIDE}
+        alias add team@shop.test {OUTSIDE} --type group
+        alias add team@shop.test {SAM} --type group
+        alias add @shop.test {SAM}
+        alias add {SAM} {OUTSIDE} --type forward
+    """)
+    phone, session = site.app_password(SAM), site.session(SAM)
+    change = ("domain", "set", "shop.test", "--customer", name)
+    expected = {"locked": [SAM], "held": [f"forward {SAM} to {OUTSIDE}"], "other_links": [],
+                "outside_targets": [f"alias out@shop.test to {OUTSIDE}", f"group team@shop.test to {OUTSIDE}"]}
+    assert site.json(*change, "--dry-run").items() >= expected.items() and site.login(SAM) == OK
+    assert site.json(*change).items() >= expected.items()
+    assert is_closed(session) and site.login(SAM) == site.login(SAM, phone) == DENIED and site.login(AL) == OK
+    addresses = ["out@shop.test", SAM, "team@shop.test"]
+    assert [site.receive(one, one) for one in addresses] == [250] * 3
+    site.settle()
+    assert site.inbox(SAM) == addresses and site.relay.received == []
+
+    site.run("user", "passwd", SAM, "--password-stdin", stdin=f"new-{PASSWORD}".encode())
+    site.run("user", "review", SAM, "--keep", "all")
+    assert site.receive(SAM, "confirmed") == 250 and site.login(SAM, f"new-{PASSWORD}") == OK
+    site.settle()
+    assert site.relay.received == [(OUTSIDE, "confirmed")]
+
+
+def test_the_first_customer_of_a_renamed_domain_locks_nobody_out(site):
+    run_all(site, "domain add lone.test")
+    site.add("lee@lone.test")
+    run_all(site, f"alias add out@lone.test {OUTSIDE}\ndomain rename lone.test new.test\ndomain set new.test --customer first --force")
+    assert site.login("lee@new.test") == OK and site.receive("out@new.test") == 250
+
+
 def test_a_change_of_customer_lists_what_the_next_one_gets_from_third_parties(site):
     run_all(site, f"""
         mailbox grant {SAM} INBOX anyone lr
@@ -111,7 +171,7 @@ def test_a_change_of_customer_lists_what_the_next_one_gets_from_third_parties(si
     """)
     always = {f"share {SAM} to anyone (INBOX)", f"policy all journal {SAM}", f"forward {POSTMASTER} to {SAM}"}
     assert set(site.json(*GIVE.split(), "--dry-run")["other_links"]) == always
-    third = site.json("domain", "set", "shop.test", "--customer", "third")
+    third = site.json("domain", "set", "shop.test", "--customer", "third", "--same-owner")
     assert set(third["other_links"]) == always | {f"alias partner@bank.test to {SAM}"}
 
 
@@ -388,6 +448,14 @@ def test_another_customer_does_not_learn_the_device_of_the_sender(site):
     for recipient in (AL, BEN):
         assert site.submit(BEA, recipient, "hello") == 250
     assert [b"client.example.net" in site.folders(user)["INBOX"][0] for user in (AL, BEN)] == [False, True]
+
+
+def test_the_history_of_another_customer_does_not_name_the_device_of_the_sender(site):
+    assert site.send(BEA, [AL, BEN], letter("hello", BEA), BEA, source="127.0.0.7").startswith("250")
+    for path in ("/users/{}/history", "/users/{}/history?here", "/trace?recipient={}"):
+        other, own = str(site.acme.get(path.format(AL))), str(site.bank.get(path.format(BEN)))
+        assert "stored" in other and "127.0.0.7" not in other and "127.0.0.7" in own, path
+    assert "127.0.0.7" in str(site.json("trace", "--to", AL))
 
 
 def test_a_catch_all_does_not_take_a_mistyped_redirect(site):

@@ -97,6 +97,7 @@ class Model:
         self.accounts, self.edges, self.tokens, self.links = [], [], {}, []
         self.removed = set()  # names of users and domains
         self.left = set()  # (domain, customer)
+        self.named_customers = {"acme", "bank"}  # the others are implied by a rename
         self.renames = []  # (old domain, new domain, tenure), oldest first
 
     def tick(self):
@@ -368,20 +369,30 @@ class Model:
         others = self.peers(name) - {name}
         return [one for one in self.find() if name in (ends := {domain_of(one.source), domain_of(one.target)}) and ends & others]
 
-    def domain_set(self, name, customer):
+    def hand_over(self, name, customer):
+        """Records what a new owner must confirm."""
+        kept = {key for key, one in self.domains.items() if customer and one.customer == customer} | {name}
+        self.end([one for one in self.find(*MAPPINGS) if domain_of(one.source) == name and domain_of(one.target) not in kept], "customer")
+        for account in self.users(name):
+            account.rights, account.secrets = None, dict.fromkeys(account.secrets, False)
+            self.end_sessions(account)
+            self.doubt(self.find(source=account.name) + self.find(*ACCESS, target=account.name) + account.marks)
+        self.end_with_targets()
+
+    def domain_set(self, name, customer, is_same_owner=False):
         domain, former, links = self.domains[name], self.peers(name) - {name}, self.crossing(name)
+        has_new_owner = not is_same_owner and domain.customer is not None and domain.customer in self.named_customers
+        self.named_customers.add(customer)
         if domain.customer == customer:
             return
         is_joining = any(one.customer == customer for one in self.domains.values() if customer)
-        is_leaving = bool(former or (domain.customer and customer))
+        is_leaving = bool(former or has_new_owner)
         if is_leaving:
             for account in self.users(name):
                 if account.rights:
                     account.rights.named -= former
             for rights in self.all_rights():
                 rights.named.discard(name)
-        elif domain.customer:  # its customer ceases to exist
-            self.doubt([one for one in self.all_rights() if name in one.named])
         self.end([one for one in links if one.kind != "redirect"], "customer")
         self.doubt([one for one in links if not one.ended and one.kind not in (*MAPPINGS, "forward")])
         if is_leaving or (is_joining and domain.had_addresses):
@@ -394,6 +405,8 @@ class Model:
             for account in self.users(name):
                 account.secrets = {secret: is_valid and None for secret, is_valid in account.secrets.items()}
         self.doubt([one for one in self.links if domain_of(one.account.name) == name])
+        if has_new_owner:
+            self.hand_over(name, customer)
         self.left = (self.left | {(name, domain.customer)}) - {(name, customer)}
         domain.customer, domain.is_renamed = customer, domain.is_renamed and not former
 

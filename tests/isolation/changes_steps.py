@@ -325,21 +325,22 @@ class Steps:
             self.model.domain_remove(name)
 
     def domain_set(self):
-        model, is_forced = self.model, self.chance(0.75)
+        model, is_forced, is_same_owner = self.model, self.chance(0.75), self.chance(0.6)
         if self.moves and self.moves[-1][0] in model.domains and self.moves[-1][1] not in model.domains and self.chance(0.4):
             name, customer = self.moves.pop()  # undoes the latest change
         else:
             name = self.pick(model.domains)
             customer = self.pick(one for one in (None, "acme", "bank") if one != model.domains[name].customer)
         former, links = model.domains[name].customer, [one for one in model.crossing(name) if one.is_sure]
-        widens = not former and any(one.customer == customer for one in model.domains.values() if customer) and any(
+        stays = not former or (len(model.peers(name)) == 1 and (is_same_owner or former not in model.named_customers))
+        widens = stays and any(one.customer == customer for one in model.domains.values() if customer) and any(
             name in one.named for one in model.all_rights())
-        answer = self.cli(f"domain set {name} --customer {customer or 'none'}" + " --force" * is_forced)
+        answer = self.cli(f"domain set {name} --customer {customer or 'none'}" + " --force" * is_forced + " --same-owner" * is_same_owner)
         is_change = former != customer
         self.site.compare("change", self.log[-1], answer, is_forced, is_forced or not (is_change and (links or widens)))
         if answer and is_change:
             self.moves.append((name, former))
-            model.domain_set(name, customer)
+            model.domain_set(name, customer, is_same_owner)
 
     def domain_rename(self):
         old, new = self.pick([self.domain()] if len(self.model.domains) < 5 else []), f"new{next(self.numbers)}.test"

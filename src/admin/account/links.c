@@ -224,8 +224,7 @@ static int take_token(const struct ph_admin_token_row *row, void *ctx)
     struct ph_bytes scopes = ph_arena_bytes(job->arena, row->scopes);
     if ((uint64_t)row->created_ms <= search->made_ms &&
         (row->expires_ms == 0 || (uint64_t)row->expires_ms > now_ms(job))) {
-        search->grant->domains =
-            ph_token_domains(job->admin->accounts, &scopes, job->arena);
+        search->grant->domains = ph_token_domains(job->admin->accounts, &scopes, job->arena);
         (void)!ph_token_scopes_parse(scopes, &search->grant->scopes, NULL);
     }
     return PH_OK;

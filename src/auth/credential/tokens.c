@@ -6,9 +6,9 @@
 
 #include <sodium.h>
 
-#include "account/epoch.h"
 #include "account/customers.h"
 #include "account/domain_tenure.h"
+#include "account/epoch.h"
 #include "auth/access.h"
 #include "auth/credential/user_tokens.h"
 #include "base/buf.h"
@@ -147,10 +147,11 @@ int ph_token_create(struct ph_accounts *accounts, const struct ph_clock *clock,
     const struct ph_admin_token_row row = {
         .hash = hash_token(ph_bytes_str(out_text), &arena),
         .name = options->name,
-        .scopes = ph_bytes_str(ph_id_is_set(options->user)
-                                   ? ph_arena_printf(&arena, "%s%.*s", OF_USER, (int)options->user.text.len,
-                                                     (const char *)options->user.text.ptr)
-                                   : format_scopes(options->scopes, ph_domain_ids(accounts, options->domains, &arena), &arena)),
+        .scopes = ph_bytes_str(
+            ph_id_is_set(options->user)
+                ? ph_arena_printf(&arena, "%s%.*s", OF_USER, (int)options->user.text.len,
+                                  (const char *)options->user.text.ptr)
+                : format_scopes(options->scopes, ph_domain_ids(accounts, options->domains, &arena), &arena)),
         .created_ms = now_ms,
         .expires_ms = options->days == 0 ? 0 : now_ms + options->days * DAY_MS,
     };
@@ -196,9 +197,11 @@ struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes)
     return ph_bytes_from(stored, scopes->len + sizeof IN_DOMAINS - 1);
 }
 
-struct ph_bytes ph_token_domains(struct ph_accounts *accounts, struct ph_bytes *scopes, struct ph_arena *arena)
+struct ph_bytes ph_token_domains(struct ph_accounts *accounts, struct ph_bytes *scopes,
+                                 struct ph_arena *arena)
 {
-    return ph_customer_domains(accounts, ph_domain_names(accounts, ph_token_split_domains(scopes), arena), arena);
+    return ph_customer_domains(accounts, ph_domain_names(accounts, ph_token_split_domains(scopes), arena),
+                               arena);
 }
 
 struct domain_search {

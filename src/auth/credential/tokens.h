@@ -85,7 +85,8 @@ int ph_token_check_hash(struct ph_accounts *accounts, const struct ph_clock *clo
  * They are empty for a token of all domains. */
 struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes);
 /* The same, but returns the present domains of their customers, or PH_NO_DOMAINS. */
-struct ph_bytes ph_token_domains(struct ph_accounts *accounts, struct ph_bytes *scopes, struct ph_arena *arena);
+struct ph_bytes ph_token_domains(struct ph_accounts *accounts, struct ph_bytes *scopes,
+                                 struct ph_arena *arena);
 /* Calls EACH for every token that has the id DOMAIN. */
 int ph_token_each_of_domain(struct ph_db *db, struct ph_bytes domain,
                             int (*each)(const struct ph_admin_token_row *row, void *ctx), void *ctx,

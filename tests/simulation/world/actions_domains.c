@@ -105,7 +105,7 @@ static void set_up_customers(void)
 static void change_customer(const struct sim_step *step)
 {
     struct sim_event *event = sim_begin((struct sim_event){
-        SIM_COMMAND, sim_printf("domain set " MOVING_DOMAIN " --customer %s", step->words[0]),
+        SIM_COMMAND, sim_printf("domain set " MOVING_DOMAIN " --customer %s --same-owner", step->words[0]),
         .server = step->server});
     sim_effect(event, SIM_SETTING, "customer", customer_called(step->words[0]));
     if (customer_called(step->words[0]) != ACME) {

@@ -123,7 +123,8 @@ static int note_departure(struct ph_operation *op, struct ph_bytes domain)
 static int forget_administrators(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes successor)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    PH_TRY(ph_token_forget_domain(op->admin->db, ph_domain_ids(accounts, domain, &op->arena), ph_domain_ids(accounts, successor, &op->arena), op->err));
+    PH_TRY(ph_token_forget_domain(op->admin->db, ph_domain_ids(accounts, domain, &op->arena),
+                                  ph_domain_ids(accounts, successor, &op->arena), op->err));
     return ph_roles_forget_domain(accounts, domain, successor, op->err);
 }
 

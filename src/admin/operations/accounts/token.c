@@ -45,7 +45,8 @@ int ph_op_token_create(struct ph_operation *op)
         result = ph_fail(op->err, PH_EINVALID, "--domain cannot be used with --user or the scope mirror");
     }
     if (result == PH_OK && options.domains.len > 0) {
-        result = ph_account_learn_changes(op->admin, op->err); /* the token gets the present ids of its domains */
+        result =
+            ph_account_learn_changes(op->admin, op->err); /* the token gets the present ids of its domains */
     }
     if (result == PH_OK) {
         result = ph_op_days_or(op, DAYS, DAYS_MAX, &options.days);
@@ -70,8 +71,7 @@ static int each_token(const struct ph_admin_token_row *row, void *ctx)
 {
     struct ph_operation *op = ctx;
     struct ph_bytes scopes = row->scopes;
-    const struct ph_bytes domains =
-        ph_token_domains(op->admin->accounts, &scopes, &op->arena);
+    const struct ph_bytes domains = ph_token_domains(op->admin->accounts, &scopes, &op->arena);
     const struct ph_id user = ph_token_user(scopes);
     if (ph_id_is_set(user)) {
         scopes =
