@@ -50,23 +50,34 @@ static struct ph_address_row stored_row(struct ph_account_states *states, struct
     return row;
 }
 
+static struct ph_id owner_of(struct ph_account_states *states, struct ph_id id)
+{
+    struct ph_bytes rest = get(states, PH_ACCOUNT_ATTACHED, id.text);
+    return (struct ph_id){next_line(&rest)};
+}
+
 struct ph_bytes ph_id_address(struct ph_account_states *states, struct ph_id id)
 {
     const struct ph_bytes name = get(states, PH_ACCOUNT_NAME, id.text);
     return name.len > 0 ? name : ph_id_first_address(id.text);
 }
 
-/* An owner is never attached itself, and ph_address_attach stores the row before it attaches a replacement. So one step is enough. */
+/* ph_address_attach stores the row before it attaches a replacement. An owner is a user, or the alias at a user's old address,
+ * which may be attached to a user in turn. */
 struct ph_address_row ph_address_row(struct ph_account_states *states, struct ph_bytes address)
 {
+    enum { OWNERS_MAX = 2 };
     const struct ph_address_row row = stored_row(states, address);
-    struct ph_bytes rest = get(states, PH_ACCOUNT_ATTACHED, row.id.text);
-    const struct ph_id owner = {next_line(&rest)};
-    if (!ph_id_is_set(owner)) {
-        return row;
+    struct ph_bytes replacement = get(states, PH_ACCOUNT_ATTACHED, row.id.text);
+    struct ph_id owner = {next_line(&replacement)};
+    for (unsigned i = 0; i < OWNERS_MAX && ph_id_is_set(owner); i++) {
+        const struct ph_address_row of_owner = stored_row(states, ph_id_address(states, owner));
+        if (!ph_id_eq(of_owner.id, owner)) {
+            return (struct ph_address_row){{replacement}, of_owner.since_us, row.id};
+        }
+        owner = owner_of(states, owner);
     }
-    const struct ph_address_row of_owner = stored_row(states, ph_id_address(states, owner));
-    return ph_id_eq(of_owner.id, owner) ? row : (struct ph_address_row){{rest}, of_owner.since_us, row.id};
+    return row;
 }
 
 struct ph_id ph_id_of(struct ph_account_states *states, struct ph_bytes address)
@@ -180,6 +191,37 @@ const struct ph_renamed *ph_ids_renamed(struct ph_account_states *states, struct
     return current;
 }
 
+struct attached_ids {
+    struct ph_id owner;
+    PH_ARRAY(struct ph_id) list;
+};
+
+static void add_attached(struct ph_bytes id, struct ph_bytes value, void *ctx)
+{
+    struct attached_ids *ids = ctx;
+    if (ph_bytes_eq(next_line(&value), ids->owner.text)) {
+        ph_array_push(&ids->list, ph_id_stored(id));
+    }
+}
+
+const struct ph_id *ph_ids_attached(struct ph_account_states *states, struct ph_id owner,
+                                    struct ph_arena *arena, size_t *out_count)
+{
+    struct attached_ids ids = {.owner = owner};
+    if (states != NULL) {
+        ph_account_state_each(states, PH_ACCOUNT_ATTACHED, PH_BYTES(""), add_attached, &ids);
+    }
+    struct ph_id *current = ph_arena_alloc(arena, (ids.list.count + 1) * sizeof *current);
+    *out_count = 0;
+    for (size_t i = 0; i < ids.list.count; i++) {
+        if (ph_id_is_current(states, ids.list.items[i])) {
+            current[(*out_count)++] = ids.list.items[i];
+        }
+    }
+    ph_array_fini(&ids.list);
+    return current;
+}
+
 struct ph_id_seed ph_id_seed(struct ph_account_states *states, struct ph_id id)
 {
     struct ph_bytes rest = get(states, PH_ACCOUNT_SEED, id.text);
@@ -264,16 +306,21 @@ static uint64_t next_time_us(struct ph_accounts *accounts, struct ph_bytes addre
     return now_us > since_us ? now_us : since_us + 1;
 }
 
-struct ph_id ph_id_new(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena)
+/* Returns a new id for ADDRESS, with a higher number than LAST_ID has. */
+static struct ph_id id_after(struct ph_accounts *accounts, struct ph_bytes address, struct ph_id last_id,
+                             struct ph_arena *arena)
 {
-    if (accounts->is_shared_with_james) {
-        return ph_id_stored(address);
-    }
-    const uint64_t last = ph_id_made_us(ph_user_id(accounts, address));
+    const uint64_t last = ph_id_made_us(last_id);
     const uint64_t time_us = next_time_us(accounts, address);
     return ph_id_stored(
         ph_bytes_str(ph_arena_printf(arena, "%s#%llu", ph_arena_strdup(arena, address),
                                      (unsigned long long)(time_us > last ? time_us : last + 1))));
+}
+
+struct ph_id ph_id_new(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena)
+{
+    return accounts->is_shared_with_james ? ph_id_stored(address)
+                                          : id_after(accounts, address, ph_user_id(accounts, address), arena);
 }
 
 static struct ph_state_change row_change(struct ph_accounts *accounts, struct ph_bytes address,
@@ -295,26 +342,79 @@ int ph_id_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *er
     return ph_account_states_set(accounts->states, &change, 1, err);
 }
 
-/* Readers see the changes one by one. In this order, ID is current after each. */
+/* Attaches ID, which has or gets ADDRESS, to OWNER. */
+static struct ph_state_change attachment(struct ph_accounts *accounts, struct ph_id id,
+                                         struct ph_bytes address, struct ph_id owner, struct ph_arena *arena)
+{
+    const struct ph_id next = id_after(accounts, address, id, arena);
+    const char *value = !ph_id_is_set(owner)
+                            ? ""
+                            : ph_arena_printf(arena, "%s\n%s", ph_arena_strdup(arena, owner.text),
+                                              ph_arena_strdup(arena, next.text));
+    return (struct ph_state_change){PH_ACCOUNT_ATTACHED, id.text, ph_bytes_str(value)};
+}
+
+struct changes {
+    PH_ARRAY(struct ph_state_change) list;
+};
+
+/* Passes what is attached to FROM on to TO, or ends it if TO is not set. The same write gives the address TAKEN another id. */
+static void pass_on_attached(struct ph_accounts *accounts, struct ph_id from, struct ph_id to,
+                             struct ph_bytes taken, struct ph_arena *arena, struct changes *changes)
+{
+    size_t count = 0;
+    const struct ph_id *ids = ph_ids_attached(accounts->states, from, arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_bytes address = ph_user_name(accounts, ids[i]);
+        if (!ph_bytes_eq(address, taken)) {
+            ph_array_push(&changes->list,
+                          ph_id_is_set(to) ? attachment(accounts, ids[i], address, to, arena)
+                                           : row_change(accounts, address,
+                                                        ph_id_new(accounts, address, arena), ids[i], arena));
+        }
+    }
+}
+
+/* Readers see the changes one by one. In this order, ID and what stays attached are current after each. */
 int ph_id_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_bytes to, struct ph_id successor,
                  struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     const struct ph_bytes from = ph_user_name(accounts, id);
-    const struct ph_id replaced = ph_user_id(accounts, to);
-    struct ph_state_change changes[3];
-    size_t count = 0;
-    if (!ph_id_eq(replaced, id)) {
-        changes[count++] = row_change(accounts, to, id, replaced, &arena);
+    const struct ph_address_row replaced = ph_address_row(accounts->states, to);
+    const struct ph_id owner = owner_of(accounts->states, id);
+    const bool leaves = !ph_bytes_eq(from, to) && ph_user_is_current(accounts, id);
+    struct changes changes = {0};
+    if (leaves && ph_id_eq(replaced.previous, id)) {
+        pass_on_attached(accounts, replaced.id, id, to, &arena, &changes);
+    }
+    if (leaves && !ph_id_is_set(successor)) {
+        pass_on_attached(accounts, id, PH_NO_ID, to, &arena, &changes);
+    }
+    if (!ph_id_eq(replaced.id, id)) {
+        ph_array_push(&changes.list, row_change(accounts, to, id, replaced.id, &arena));
     }
     if (!ph_bytes_eq(from, to)) {
-        changes[count++] = (struct ph_state_change){PH_ACCOUNT_NAME, id.text, to};
+        ph_array_push(&changes.list, (struct ph_state_change){PH_ACCOUNT_NAME, id.text, to});
     }
-    if (!ph_bytes_eq(from, to) && ph_user_is_current(accounts, id)) {
-        successor = ph_id_is_set(successor) ? successor : ph_id_new(accounts, from, &arena);
-        changes[count++] = row_change(accounts, from, successor, id, &arena);
+    if (!ph_bytes_eq(from, to) && ph_id_is_set(owner)) {
+        ph_array_push(&changes.list, attachment(accounts, id, to, owner, &arena));
     }
-    return count == 0 ? PH_OK : ph_account_states_set(accounts->states, changes, count, err);
+    if (leaves) {
+        const struct ph_id next = ph_id_is_set(successor) ? successor : ph_id_new(accounts, from, &arena);
+        ph_array_push(&changes.list, row_change(accounts, from, next, id, &arena));
+    }
+    if (leaves && ph_id_is_set(successor)) {
+        pass_on_attached(accounts, id, successor, to, &arena, &changes);
+        if (ph_id_is_set(owner)) {
+            ph_array_push(&changes.list, attachment(accounts, successor, from, owner, &arena));
+        }
+    }
+    const int result = changes.list.count == 0 ? PH_OK
+                                               : ph_account_states_set(accounts->states, changes.list.items,
+                                                                       changes.list.count, err);
+    ph_array_fini(&changes.list);
+    return result;
 }
 
 int ph_address_attach(struct ph_accounts *accounts, struct ph_bytes address, struct ph_id owner,
@@ -322,8 +422,7 @@ int ph_address_attach(struct ph_accounts *accounts, struct ph_bytes address, str
 {
     PH_LOCAL_ARENA(arena);
     const struct ph_address_row row = ph_address_row(accounts->states, address);
-    struct ph_bytes rest = get(accounts->states, PH_ACCOUNT_ATTACHED, row.id.text);
-    if (accounts->is_shared_with_james || ph_bytes_eq(next_line(&rest), owner.text)) {
+    if (accounts->is_shared_with_james || ph_id_eq(owner_of(accounts->states, row.id), owner)) {
         return PH_OK;
     }
     struct ph_state_change changes[2];
@@ -331,11 +430,6 @@ int ph_address_attach(struct ph_accounts *accounts, struct ph_bytes address, str
     if (!ph_id_eq(row.id, stored_row(accounts->states, address).id)) {
         changes[count++] = row_change(accounts, address, row.id, row.previous, &arena);
     }
-    const char *value =
-        !ph_id_is_set(owner)
-            ? ""
-            : ph_arena_printf(&arena, "%s\n%s", ph_arena_strdup(&arena, owner.text),
-                              ph_arena_strdup(&arena, ph_id_new(accounts, address, &arena).text));
-    changes[count++] = (struct ph_state_change){PH_ACCOUNT_ATTACHED, row.id.text, ph_bytes_str(value)};
+    changes[count++] = attachment(accounts, row.id, address, owner, &arena);
     return ph_account_states_set(accounts->states, changes, count, err);
 }

@@ -56,6 +56,10 @@ bool ph_id_is_renamed(struct ph_account_states *states, struct ph_id id);
 const struct ph_renamed *ph_ids_renamed(struct ph_account_states *states, struct ph_bytes domain,
                                         struct ph_arena *arena, size_t *out_count);
 
+/* Lists the current ids that are attached to OWNER, in ARENA. */
+const struct ph_id *ph_ids_attached(struct ph_account_states *states, struct ph_id owner,
+                                    struct ph_arena *arena, size_t *out_count);
+
 /* Mailbox ids and the JMAP account id derive from this. It is the id's text and no salt, unless `schema upgrade` has recorded another. */
 struct ph_id_seed {
     struct ph_bytes name;
@@ -81,7 +85,7 @@ struct ph_id ph_id_new(struct ph_accounts *accounts, struct ph_bytes address, st
 int ph_id_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
 /* Gives ID the address TO, and so ends the id that TO stood for. If ID is current, its old address gets the id SUCCESSOR, or a new one.
  * An alias that is stored under SUCCESSOR beforehand leaves no moment in which the old address is unknown. A restore passes an id that
- * has ended. */
+ * has ended. What is attached to ID belongs to its old address, so it passes to SUCCESSOR, or ends if there is none. */
 int ph_id_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_bytes to, struct ph_id successor,
                  struct ph_error *err) PH_MUST_USE;
 /* Makes the id of ADDRESS end when OWNER does. It is for an address that is one of OWNER's, such as a subaddress with an alias or a route.

@@ -216,7 +216,6 @@ int ph_user_remove(struct ph_accounts *accounts, struct ph_id user, struct ph_er
     }
     ph_store_user_remove(&plan, user);
     ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_USER_CHANGED, user.text);
-    PH_TRY(ph_directory_forget_user(accounts, user, &arena, &plan, err));
     const int result = ph_db_apply(accounts->db, &plan, err);
     ph_name_cache_drop(accounts->names, PH_NAME_USER, user.text);
     ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, user.text);

@@ -35,7 +35,9 @@ static int add_journal(struct ph_expire_journals *journals, struct ph_accounts *
         return PH_OK;
     }
     add_user(journals, ph_reference_id(ph_term_id(setting->value).text, &journals->arena), setting);
-    const int result = ph_recipient_expand(accounts, separator, address, &journals->arena, &targets, &cause);
+    const int result =
+        ph_recipient_expand_for(accounts, separator, address, (struct ph_expansion_gate){.is_journal = true},
+                                &journals->arena, &targets, &cause);
     if (result != PH_OK && result != PH_ENOTFOUND && result != PH_EDENIED) {
         return ph_fail(err, PH_EUNAVAILABLE, "cannot find out who gets a journal: %.160s", cause.text);
     }

@@ -57,7 +57,7 @@ int ph_directory_check_id(const struct ph_directory_lookup *lookup, const struct
                           bool has_account) PH_MUST_USE;
 void ph_directory_add_target(struct ph_buf *rows, struct ph_bytes target);
 /* These two add the address of a group's member or an alias's owner to ROWS. They skip an entry that is disabled or has an account,
- * if its address has passed to another one, because the new holder must not inherit its mail and rights. */
+ * if its address has passed to another one or to a local name, because the new holder must not inherit its mail and rights. */
 int ph_directory_add_user(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
                           struct ph_buf *rows) PH_MUST_USE;
 int ph_directory_add_entry(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,
@@ -88,8 +88,8 @@ int ph_directory_sync(const struct ph_directory_lookup *lookup,
                       const struct ph_directory_user *user) PH_MUST_USE;
 /* Reports whether any account belongs to an entry of DIRECTORY, a struct ph_directory. True if the store fails. */
 bool ph_directory_has_accounts(void *directory);
-/* Adds the removal of USER's link to PLAN. Does nothing without a directory. */
-int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
-                             struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
+/* Reports whether the canonical ADDRESS is a local user or a local alias. */
+int ph_directory_is_local(const struct ph_directory_lookup *lookup, struct ph_bytes address,
+                          bool *out_is_local) PH_MUST_USE;
 
 #endif

@@ -141,8 +141,8 @@ static int find(const struct ph_directory_lookup *lookup, enum ph_name_kind kind
 
 /* ---- Precedence ---- */
 
-/* Reports whether the canonical ADDRESS is a local user or a local alias. */
-static int is_local(const struct ph_directory_lookup *lookup, struct ph_bytes address, bool *out_is_local)
+int ph_directory_is_local(const struct ph_directory_lookup *lookup, struct ph_bytes address,
+                          bool *out_is_local)
 {
     struct ph_stored_account account = {0};
     const int result = ph_directory_stored(lookup, address, &account);
@@ -162,11 +162,11 @@ static int check_served(const struct ph_directory_lookup *lookup, struct ph_byte
     const size_t tag = ph_bytes_find(local, (uint8_t)lookup->directory->options.subaddress_separator);
     int result = local.len == 0 ? PH_ENOTFOUND : ph_directory_check_domain(lookup, address);
     if (result == PH_OK) {
-        result = is_local(lookup, address, &is_ours);
+        result = ph_directory_is_local(lookup, address, &is_ours);
     }
     if (result == PH_OK && !is_ours && tag > 0 && tag < local.len) {
-        result =
-            is_local(lookup, ph_address_join(ph_bytes_first(local, tag), domain, lookup->arena), &is_ours);
+        result = ph_directory_is_local(
+            lookup, ph_address_join(ph_bytes_first(local, tag), domain, lookup->arena), &is_ours);
     }
     return result == PH_OK && is_ours ? PH_ENOTFOUND : result;
 }
@@ -209,23 +209,65 @@ int ph_directory_targets(struct ph_accounts *accounts, struct ph_bytes address, 
     return ph_directory_group(accounts, address, arena, out_rows, &names, err);
 }
 
+static int read_targets(const struct ph_directory_lookup *lookup, struct ph_bytes address,
+                        struct ph_bytes *out_rows)
+{
+    struct answer answer = {0};
+    PH_TRY(find(lookup, PH_NAME_USER, address, &answer));
+    *out_rows = answer.targets;
+    if (answer.user.id.len == 0 && out_rows->len == 0 &&
+        !get_cached(lookup, PH_NAME_MAPPINGS, address, out_rows)) {
+        PH_TRY(ph_directory_find_members(lookup, address, out_rows));
+        put_cached(lookup, PH_NAME_MAPPINGS, address, *out_rows);
+    }
+    return PH_OK;
+}
+
+/* Adds to *SUM the time at which each target in ROWS changed hands, if it is a local name now. */
+static int sum_handovers(const struct ph_directory_lookup *lookup, struct ph_bytes rows, uint64_t *sum)
+{
+    struct ph_bytes target;
+    while (ph_directory_next_target(&rows, &target)) {
+        const uint64_t since_us = ph_address_row(lookup->directory->accounts->states, target).since_us;
+        bool is_local = false;
+        PH_TRY(since_us == 0 ? PH_OK : ph_directory_is_local(lookup, target, &is_local));
+        *sum += is_local ? since_us : 0;
+    }
+    return PH_OK;
+}
+
+/* Cached targets may be from before a member's address passed to a local name. They are read again once after each such change. */
+static int read_present_targets(const struct ph_directory_lookup *lookup, struct ph_bytes address,
+                                struct ph_bytes *out_rows)
+{
+    uint64_t sum = 0;
+    struct ph_bytes known = {0};
+    PH_TRY(read_targets(lookup, address, out_rows));
+    PH_TRY(sum_handovers(lookup, *out_rows, &sum));
+    if (sum == 0) {
+        return PH_OK;
+    }
+    const struct ph_bytes key = key_of(lookup, address); /* no address starts with "@" */
+    if (get_cached(lookup, PH_NAME_MAPPINGS, key, &known) &&
+        ph_bytes_eq(known, ph_bytes_of(&sum, sizeof sum))) {
+        return PH_OK;
+    }
+    ph_name_cache_drop(lookup->directory->found, PH_NAME_USER, key);
+    ph_name_cache_drop(lookup->directory->found, PH_NAME_MAPPINGS, key);
+    sum = 0;
+    PH_TRY(read_targets(lookup, address, out_rows));
+    PH_TRY(sum_handovers(lookup, *out_rows, &sum));
+    put_cached(lookup, PH_NAME_MAPPINGS, key, ph_bytes_of(&sum, sizeof sum));
+    return PH_OK;
+}
+
 int ph_directory_group(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena,
                        struct ph_bytes *out_rows, struct ph_bytes *out_names, struct ph_error *err)
 {
     const struct ph_directory_lookup lookup = {accounts->directory, arena, err};
-    struct answer answer = {0};
     int result = accounts->directory == NULL ? PH_ENOTFOUND : check_served(&lookup, address);
-    if (result == PH_OK) {
-        result = find(&lookup, PH_NAME_USER, address, &answer);
-    }
-    *out_rows = answer.targets;
-    if (result == PH_OK && answer.user.id.len == 0 && out_rows->len == 0 &&
-        !get_cached(&lookup, PH_NAME_MAPPINGS, address, out_rows)) {
-        result = ph_directory_find_members(&lookup, address, out_rows);
-        if (result == PH_OK) {
-            put_cached(&lookup, PH_NAME_MAPPINGS, address, *out_rows);
-        }
-    }
+    *out_rows = (struct ph_bytes){0};
+    result = result == PH_OK ? read_present_targets(&lookup, address, out_rows) : result;
     *out_names = ph_directory_take_names(out_rows);
     return result == PH_ENOTFOUND ? PH_OK : result;
 }

@@ -281,7 +281,7 @@ int ph_directory_sync(const struct ph_directory_lookup *lookup, const struct ph_
                          lookup->err == NULL ? "" : lookup->err->text);
 }
 
-/* A link can outlive its account: `ldap link` leaves that of the previous entry. */
+/* A link outlives its account, and so records that the entry had one. */
 static int stop_at_account(struct ph_bytes id, struct ph_id linked, void *ctx)
 {
     const int result = check_link(ctx, id, linked);
@@ -295,18 +295,6 @@ bool ph_directory_has_accounts(void *directory)
     struct ph_directory_lookup lookup = {directory, &arena, &err};
     return ph_store_directory_link_each(lookup.directory->accounts->db, &arena, stop_at_account, &lookup,
                                         &err) != PH_OK;
-}
-
-int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_id user, struct ph_arena *arena,
-                             struct ph_plan *plan, struct ph_error *err)
-{
-    const struct ph_directory_lookup lookup = {accounts->directory, arena, err};
-    struct ph_stored_account account = {0};
-    const int result = accounts->directory == NULL ? PH_OK : read_account(&lookup, user, &account);
-    if (account.kind == PH_DIRECTORY_ACCOUNT) {
-        ph_store_directory_link_remove(plan, account.id);
-    }
-    return result;
 }
 
 static int link_account(const struct ph_directory_lookup *lookup, struct ph_id account)

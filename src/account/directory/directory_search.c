@@ -387,11 +387,16 @@ int ph_directory_add_user(const struct ph_directory_lookup *lookup, const struct
     bool is_replaced = false;
     struct ph_id linked = {0};
     /* An enabled entry without an account, such as a contact or an administrator's second entry, stands for its address. */
-    if (!user->is_disabled && user->address.len > 0 && user->id.len > 0) {
+    if (user->address.len > 0 && user->id.len > 0) {
         PH_TRY(ph_store_directory_link_get(lookup->directory->accounts->db, user->id, lookup->arena, &linked,
                                            lookup->err));
     }
-    if ((user->is_disabled || ph_id_is_set(linked)) && user->address.len > 0) {
+    struct ph_accounts *accounts = lookup->directory->accounts;
+    if (ph_id_is_set(linked) &&
+        (accounts->is_shared_with_james || !ph_id_eq(linked, ph_user_id(accounts, user->address)))) {
+        PH_TRY(ph_directory_is_local(lookup, user->address, &is_replaced));
+    }
+    if (!is_replaced && (user->is_disabled || ph_id_is_set(linked)) && user->address.len > 0) {
         const int result = ph_directory_check_domain(lookup, user->address);
         PH_TRY(result == PH_OK          ? has_successor(lookup, user, &is_replaced)
                : result == PH_ENOTFOUND ? PH_OK
@@ -400,7 +405,7 @@ int ph_directory_add_user(const struct ph_directory_lookup *lookup, const struct
     if (is_replaced) {
         ph_log_event(
             lookup->directory->options.log, PH_LOG_WARNING, "ldap-ambiguous",
-            "%.120s is %s and another entry has its address %.120s, so its groups and aliases skip it",
+            "%.120s is %s and another entry or a local name has its address %.120s, so its groups and aliases skip it",
             ph_arena_strdup(lookup->arena, user->dn), user->is_disabled ? "disabled" : "a former user",
             ph_arena_strdup(lookup->arena, user->address));
     } else if (user->address.len > 0) {

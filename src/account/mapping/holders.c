@@ -275,6 +275,21 @@ static int add_target(const struct ph_mapping *mapping, void *ctx)
     return PH_OK;
 }
 
+/* After a rename of the domain, an address in another alias domain is still attached to the alias ID, but leads to its user without it. */
+static int release_attached(const struct removal *removal, struct ph_id id, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    size_t count = 0;
+    const struct ph_id *ids = ph_ids_attached(removal->accounts->states, id, &arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_bytes address = ph_user_name(removal->accounts, ids[i]);
+        PH_TRY(ph_bytes_eq(ph_domain_of(address), removal->domain)
+                   ? PH_OK
+                   : ph_address_attach_to_user(removal->accounts, address, err));
+    }
+    return PH_OK;
+}
+
 int ph_mappings_remove_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
@@ -293,6 +308,7 @@ int ph_mappings_remove_domain(struct ph_accounts *accounts, struct ph_bytes doma
     for (void *at = json_object_iter(ids); at != NULL; at = json_object_iter_next(ids, at)) {
         const struct ph_id id = ph_id_stored(ph_bytes_str(json_object_iter_key(at)));
         if (id.text.ptr[0] != '@') {
+            PH_TRY(release_attached(&removal, id, err));
             /* The directory must not be asked here. A group that loses its last target then ends when it gets another. */
             PH_TRY((accounts->directory != NULL ? end_one : ph_mappings_end)(accounts, id, err));
         }
@@ -381,7 +397,8 @@ int ph_mappings_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_
 {
     PH_LOCAL_ARENA(arena);
     const struct ph_id replaced = ph_user_id(accounts, to);
-    const struct ph_id successor = ph_id_new(accounts, ph_user_name(accounts, id), &arena);
+    const struct ph_id successor =
+        keeps_old_address ? ph_id_new(accounts, ph_user_name(accounts, id), &arena) : PH_NO_ID;
     if (ph_id_eq(replaced, id)) {
         return PH_OK;
     }
@@ -396,9 +413,9 @@ int ph_mappings_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_
                : PH_OK);
     PH_TRY(ph_id_rename(accounts, id, to, successor, err));
     if (ph_account_state_get(accounts->states, PH_ACCOUNT_ATTACHED, id.text, NULL, NULL)) {
-        /* The id that would replace it was made for the old address. */
-        PH_TRY(ph_address_attach(accounts, to, PH_NO_ID, err));
-        PH_TRY(ph_address_attach_to_user(accounts, to, err));
+        struct ph_id user = PH_NO_ID;
+        PH_TRY(find_user(accounts, to, &arena, &user, err));
+        PH_TRY(ph_address_attach(accounts, to, user, err));
     }
     return PH_OK;
 }

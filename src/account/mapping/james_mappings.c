@@ -7,6 +7,7 @@
 #include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
+#include "account/ids.h"
 #include "account/mapping/james_regex.h"
 #include "account/user_name.h"
 #include "base/local.h"
@@ -29,6 +30,7 @@ struct walk {
     struct ph_error *err;
     char separator;
     bool refuses_all_loops;
+    bool is_shared; /* a group, or an address with several targets, is on every way from here */
     struct ph_map visits;
     struct ph_james_target **last;
     unsigned depth;
@@ -143,6 +145,8 @@ static int apply_rows(struct walk *walk, struct ph_bytes rows, struct ph_bytes a
         struct ph_bytes target;
         const enum ph_james_mapping_kind kind = next_row(&rows, &value);
         PH_TRY(apply_row(walk, kind, value, address, out_step, &target));
+        walk->is_shared = walk->is_shared || kind == PH_JAMES_MAPPING_GROUP ||
+                          (target.len > 0 && (out_step->targets != NULL || out_step->keeps_copy));
         if (ph_bytes_eq(target, address)) {
             if (kind != PH_JAMES_MAPPING_FORWARD) {
                 *out_step = (struct step){0};
@@ -210,20 +214,23 @@ static int check_user(const struct walk *walk, struct ph_bytes address)
                                   : PH_ENOTFOUND;
 }
 
-static int read_own(const struct walk *walk, struct ph_bytes address, struct ph_bytes *out_rows)
+static int read_own(struct walk *walk, struct ph_bytes address, struct ph_bytes *out_rows)
 {
     *out_rows = (struct ph_bytes){0};
     if (!can_be_stored(address)) {
         return PH_OK;
     }
     PH_TRY(ph_accounts_read_mappings(walk->accounts, address, walk->arena, out_rows, walk->err));
-    return out_rows->len == 0
-               ? ph_directory_targets(walk->accounts, address, walk->arena, out_rows, walk->err)
-               : PH_OK;
+    struct ph_bytes names = {0};
+    PH_TRY(out_rows->len == 0
+               ? ph_directory_group(walk->accounts, address, walk->arena, out_rows, &names, walk->err)
+               : PH_OK);
+    walk->is_shared = walk->is_shared || names.len > 0;
+    return PH_OK;
 }
 
 /* Returns PH_OK if ADDRESS is a user, or is a user or has mappings once its tag is removed. */
-static int check_known(const struct walk *walk, struct ph_bytes address)
+static int check_known(struct walk *walk, struct ph_bytes address)
 {
     const struct ph_bytes base = without_tag(walk, address);
     const int result = check_user(walk, address);
@@ -320,6 +327,19 @@ static unsigned prefetch(const struct walk *walk, const struct ph_james_target *
     return count;
 }
 
+static bool is_closed(const struct walk *walk, struct ph_bytes address)
+{
+    struct ph_account_states *states = walk->accounts->states;
+    struct ph_id user;
+    if (!ph_account_state_is_used(states, PH_ACCOUNT_CLOSED) || !can_be_stored(address)) {
+        return false;
+    }
+    if (ph_user_of_address(walk->accounts, address, &user, NULL) != PH_OK) {
+        user = ph_user_id(walk->accounts, address); /* its directory entry may be gone */
+    }
+    return ph_account_state_get(states, PH_ACCOUNT_CLOSED, user.text, NULL, NULL);
+}
+
 /* Lists the visited address if it is final, and finds its direct targets. */
 static int take_step(struct walk *walk, struct visit *visit, bool has_given_local_part, struct step *out_step)
 {
@@ -333,6 +353,10 @@ static int take_step(struct walk *walk, struct visit *visit, bool has_given_loca
         return PH_OK;
     }
     PH_TRY(result);
+    if (walk->is_shared && is_closed(walk, visit->address)) {
+        list_target(walk, visit, false, false);
+        return PH_OK;
+    }
     PH_TRY(read_rows(walk, visit->address, ph_bytes_from(visit->address, local.len), &rows));
     PH_TRY(apply_rows(walk, rows, visit->address, out_step));
     return !out_step->is_mapped || out_step->keeps_copy ? finish_local(walk, visit, out_step) : PH_OK;
@@ -366,11 +390,15 @@ static int expand(struct walk *walk, struct ph_bytes address, bool has_given_loc
     return result;
 }
 
-int ph_james_rewrite(struct ph_accounts *accounts, char separator, struct ph_bytes address,
+int ph_james_rewrite(struct ph_accounts *accounts, char separator, struct ph_bytes address, bool is_shared,
                      struct ph_arena *arena, struct ph_james_target **out_targets, struct ph_error *err)
 {
-    struct walk walk = {
-        .accounts = accounts, .arena = arena, .err = err, .separator = separator, .last = out_targets};
+    struct walk walk = {.accounts = accounts,
+                        .arena = arena,
+                        .err = err,
+                        .separator = separator,
+                        .is_shared = is_shared,
+                        .last = out_targets};
     walk.visits.arena = arena;
     *out_targets = NULL;
     return expand(&walk, address, false);

@@ -7,9 +7,10 @@
  * - A forward to the address itself keeps a copy. Any other mapping to itself cancels all mappings of the address.
  * - An error mapping or a loop anywhere refuses the whole recipient.
  *
- * There are three additions. An unknown "name+tag" is tried without its tag. A catch-all in the form that Posthouse writes
+ * There are four additions. An unknown "name+tag" is tried without its tag. A catch-all in the form that Posthouse writes
  * ("*@domain" with aliases only) does not take the mail of users. An alias, group or forward that closes a loop is skipped,
- * so that the other targets of a stored loop still get their mail.
+ * so that the other targets of a stored loop still get their mail. A closed account is final for mail that came through a group or
+ * an address with several targets.
  *
  * Threads: any. Blocking: the store.
  */
@@ -45,9 +46,9 @@ struct ph_james_target {
 bool ph_accounts_is_shared_with_james(const struct ph_accounts *accounts);
 
 /* Lists the users and outside addresses that the canonical ADDRESS leads to, each once, in ARENA. The list may be empty.
- * SEPARATOR starts a tag; 0 for none. Returns PH_ENOTFOUND for an error mapping, PH_ELIMIT for a loop, and PH_EUNAVAILABLE for
- * a regular expression that cannot be evaluated. */
-int ph_james_rewrite(struct ph_accounts *accounts, char separator, struct ph_bytes address,
+ * SEPARATOR starts a tag; 0 for none. With IS_SHARED, every closed account is final.
+ * Returns PH_ENOTFOUND for an error mapping, PH_ELIMIT for a loop, and PH_EUNAVAILABLE for a regular expression that cannot be evaluated. */
+int ph_james_rewrite(struct ph_accounts *accounts, char separator, struct ph_bytes address, bool is_shared,
                      struct ph_arena *arena, struct ph_james_target **out_targets,
                      struct ph_error *err) PH_MUST_USE;
 

@@ -16,8 +16,9 @@ struct ph_journal *ph_journals_list(struct ph_operation *op)
             continue;
         }
         if (one.address.len > 0) {
-            one.result = ph_recipient_expand(accounts, op->admin->subaddress_separator, one.address,
-                                             &op->arena, &one.targets, &ignored);
+            one.result = ph_recipient_expand_for(accounts, op->admin->subaddress_separator, one.address,
+                                                 (struct ph_expansion_gate){.is_journal = true}, &op->arena,
+                                                 &one.targets, &ignored);
         }
         first = ph_arena_copy(&op->arena, &one, sizeof one);
     }

@@ -14,6 +14,9 @@
  * whose forwards lead nowhere, or only in a circle, keeps the mail. A catch-all does not take the target of a forward,
  * because a typing error would give one user's mail to another.
  *
+ * A closed account keeps no mail, and passes on only its own: that which has come through nothing but aliases with one target and
+ * the forwards of other closed accounts. Its forward comes before its route. Its address never falls to a catch-all.
+ *
  * Expansion has no limit on depth or width, because a limit here would refuse mail for mappings that were accepted. Its
  * cost is bounded by the stored mappings, and their number per address is limited when they are added.
  *
@@ -76,6 +79,8 @@ struct expansion {
     bool is_for_sender;
     bool includes_closed;
     bool has_discard;
+    /* The mail is not that of one person who has left. Until this is set, each address has led to only one other. */
+    bool is_shared;
     struct ph_expansion_gate gate;
     struct ph_bytes restricted;
     struct ph_passed_address *passed;
@@ -253,6 +258,20 @@ static bool has_route(const struct expansion *x, struct ph_bytes name)
     return ph_rule_get(x->accounts, PH_RULE_ROUTE, subject, PH_BYTES(""), x->arena).len > 0;
 }
 
+static int stop_at_forward(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)ctx;
+    return mapping->type == PH_MAPPING_FORWARD ? PH_ECONFLICT : PH_OK;
+}
+
+/* If the forwards cannot be read, the lookup that follows reports it. */
+static bool takes_route(const struct expansion *x, struct ph_bytes address)
+{
+    return has_route(x, address) &&
+           (!is_closed(x, ph_user_id(x->accounts, address)) ||
+            (!x->is_shared && ph_mapping_list(x->accounts, address, stop_at_forward, NULL, NULL) == PH_OK));
+}
+
 /* Returns PH_EDENIED if ADDRESS is a group that does not accept the message. */
 static int check_poster(struct expansion *x, struct ph_bytes address)
 {
@@ -286,6 +305,8 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
     }
     x->current->is_caught = x->current->is_caught || is_catch_all;
     x->mappings++;
+    x->is_shared = x->is_shared || x->mappings > 1 || mapping->type == PH_MAPPING_GROUP ||
+                   (is_forward && !is_closed(x, x->user));
     if (ph_bytes_eq(mapping->target, PH_BYTES(PH_MAPPING_DISCARD))) {
         x->has_discard = true;
         x->current->is_live = true;
@@ -315,6 +336,21 @@ static int follow(struct expansion *x, struct ph_bytes source, struct ph_id user
     x->user = user;
     x->mappings = 0;
     return ph_mapping_list(x->accounts, source, take_mapping, x, x->err);
+}
+
+static int follow_closed(struct expansion *x, struct ph_bytes address, struct ph_id user)
+{
+    struct ph_bytes state = {0};
+    if (x->is_shared || is_blocked(x, user)) {
+        return PH_OK;
+    }
+    PH_TRY(follow(x, address, user));
+    (void)ph_account_state_get(ph_accounts_states(x->accounts), PH_ACCOUNT_CLOSED, user.text, x->arena,
+                               &state);
+    return x->mappings == 0 && ph_bytes_eq(state, PH_BYTES(PH_RECIPIENT_FORWARD_CHANGES))
+               ? ph_fail(x->err, PH_EUNAVAILABLE,
+                         "`user leave` or `user resume` has not finished for this user")
+               : PH_OK;
 }
 
 /* The directory gives the members of nested groups in one list. Adds to LEFT_OUT those of each group in NAMES that refuses the message. */
@@ -350,6 +386,7 @@ static int follow_directory(struct expansion *x, struct ph_bytes address)
     result = find_restricted_members(x, names, &left_out);
     x->is_in_directory = true;
     while (result == PH_OK && ph_directory_next_target(&rows, &target)) {
+        x->is_shared = x->is_shared || names.len > 0 || rows.len > 0;
         if (ph_map_find(&left_out, ph_hash_bytes(target), has_address, &target) == NULL) {
             (void)push(x, target, false, false);
         }
@@ -372,12 +409,15 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     if (result != PH_OK) {
         return result == PH_EDENIED ? PH_OK : result;
     }
-    if (!x->is_for_sender && has_route(x, address)) {
+    if (!x->is_for_sender && takes_route(x, address)) {
         return send_on(x, true);
     }
     result = ph_user_of_address(x->accounts, address, &user, x->err);
     if (result == PH_OK) {
         x->current->user = user;
+        if (!x->is_for_sender && is_closed(x, user)) {
+            return follow_closed(x, address, user);
+        }
         x->mappings = 0;
         result = x->is_for_sender || is_blocked(x, user) ? PH_OK : follow(x, address, user);
         return result == PH_OK && x->mappings == 0 ? deliver_to(x, user) : result;
@@ -388,7 +428,11 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     }
     if (result == PH_ENOTFOUND && !x->is_for_sender && ph_directory_client(x->accounts) != NULL) {
         /* The forwards of an account whose entry is gone. */
-        result = follow(x, address, ph_user_id(x->accounts, address));
+        user = ph_user_id(x->accounts, address);
+        if (is_closed(x, user)) {
+            return follow_closed(x, address, user);
+        }
+        result = follow(x, address, user);
         result = result == PH_OK && x->mappings == 0 ? PH_ENOTFOUND : result;
     }
     return result;
@@ -578,7 +622,8 @@ static int add_james_targets(struct expansion *x, const struct ph_james_target *
             item->has_given_local_part = target->has_given_local_part;
             item->forwarder = ph_id_is_set(root->user) ? root : NULL;
         }
-        if (target->is_outside || has_route(x, target->address)) {
+        if (target->is_outside ||
+            (has_route(x, target->address) && !is_closed(x, ph_user_id(x->accounts, target->address)))) {
             result = item == NULL ? PH_OK : send_on(x, !target->is_outside);
         } else {
             struct ph_id user;
@@ -608,11 +653,11 @@ static int follow_james_rules(struct expansion *x)
     if (result != PH_OK) {
         return result == PH_EDENIED ? PH_OK : result;
     }
-    if (has_route(x, address) || has_route(x, base)) {
+    if (takes_route(x, address) || takes_route(x, base)) {
         result = send_on(x, true);
         return result == PH_ENOTFOUND ? PH_OK : result;
     }
-    result = ph_james_rewrite(x->accounts, x->separator, address, x->arena, &target, x->err);
+    result = ph_james_rewrite(x->accounts, x->separator, address, x->is_shared, x->arena, &target, x->err);
     if (result == PH_OK && target != NULL && ph_user_of_address(x->accounts, base, &user, NULL) == PH_OK) {
         x->first->user = user;
     }
@@ -632,6 +677,7 @@ static void begin(struct expansion *x, struct ph_bytes canonical)
     x->current = add_once(x, &x->seen, &x->last, canonical);
     x->current->has_given_local_part = true;
     x->current->is_only_forwarded_to = x->gate.is_forward;
+    x->is_shared = x->gate.is_journal;
     x->last_crossing = &x->crossings;
 }
 

@@ -63,7 +63,11 @@ struct ph_expansion_gate {
      * postmaster address that the site serves. May be NULL. */
     int (*find_postmaster)(void *ctx, struct ph_bytes address, bool is_local, struct ph_bytes *out_address,
                            struct ph_error *err);
+    bool is_journal; /* the message is a journal copy, which no closed account passes on */
 };
+
+/* The value of PH_ACCOUNT_CLOSED while a command changes the account's forward. Without a forward, its mail is then deferred. */
+#define PH_RECIPIENT_FORWARD_CHANGES "changing"
 
 /* Expands ADDRESS, to any depth and width. Errors as ph_delivery_add_recipient says. A loop among aliases is passed over
  * where another way leads to a user or an outside address, else PH_ENOTFOUND. A keyspace shared with James follows

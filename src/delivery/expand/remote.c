@@ -54,7 +54,8 @@ static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct 
     PH_TRY(ph_recipient_expand_for(options->accounts, options->subaddress_separator, address,
                                    (struct ph_expansion_gate){ph_access_check_poster, ph_access_is_blocked,
                                                               delivery, ph_crossing_is_stopped,
-                                                              delivery->resolves_redirect, find_postmaster},
+                                                              delivery->resolves_redirect, find_postmaster,
+                                                              delivery->origin.entry == PH_ENTRY_JOURNAL},
                                    &delivery->lookup, out_targets, err));
     if (out_targets->count + out_targets->outside_count > 0 || out_targets->is_discarded) {
         return PH_OK;

@@ -58,8 +58,3 @@ void ph_store_directory_link_put(struct ph_plan *plan, struct ph_bytes id, struc
 {
     ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_DIRECTORY_LINK_PUT, ph_text(id), ph_text(user.text));
 }
-
-void ph_store_directory_link_remove(struct ph_plan *plan, struct ph_bytes id)
-{
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_DIRECTORY_LINK_DELETE, ph_text(id));
-}

@@ -21,6 +21,5 @@ int ph_store_directory_link_each(struct ph_db *db, struct ph_arena *arena,
                                  int (*each)(struct ph_bytes id, struct ph_id user, void *ctx), void *ctx,
                                  struct ph_error *err) PH_MUST_USE;
 void ph_store_directory_link_put(struct ph_plan *plan, struct ph_bytes id, struct ph_id user);
-void ph_store_directory_link_remove(struct ph_plan *plan, struct ph_bytes id);
 
 #endif

@@ -11,18 +11,16 @@ int ph_departure_find_user(struct ph_operation *op, struct ph_id *out_user) PH_M
 void ph_departure_put_notice(struct ph_operation *op, const char *notice);
 /* Reports whether the mail for ADDRESS goes to USER and nowhere else. */
 bool ph_departure_is_only_recipient(struct ph_operation *op, const char *address, struct ph_id user);
-/* Refuses to end the mail of a user whom the site depends on. */
-int ph_departure_check_duties(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
+/* These refuse to end the mail of a user whom the site depends on. */
+int ph_departure_check_postmaster(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
+int ph_departure_check_journal(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
+/* Opens the account of USER if it is closed. That ends their forward, and the memberships and forwards that delivery was skipping. */
+int ph_departure_reopen(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
 /* Suspends USER, removes what ends with EVENT, and holds their queued mail that is in HELD_STATE. */
 int ph_departure_end_access(struct ph_operation *op, struct ph_id user, enum ph_account_event event,
                             const char *held_state) PH_MUST_USE;
 
 /* The forward of USER has been removed. If they have left, no mailbox takes the mail instead. */
 void ph_departure_warn_of_lost_forward(struct ph_operation *op, struct ph_id user);
-/* These read the lists in the result. */
-void ph_departure_warn_of_lost_forwards(struct ph_operation *op);
-void ph_departure_warn_of_empty_groups(struct ph_operation *op);
-/* Removes the rules of the addresses in the result's member LIST that have lost their last target. */
-int ph_departure_forget_empty(struct ph_operation *op, const char *list) PH_MUST_USE;
 
 #endif

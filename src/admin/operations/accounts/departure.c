@@ -70,7 +70,7 @@ void ph_op_warn_of_lost_postmaster(struct ph_operation *op, const char *address,
 }
 
 /* Every server must accept mail for postmaster (RFC 5321 section 4.5.1). */
-static int check_postmaster(struct ph_operation *op, struct ph_id user)
+int ph_departure_check_postmaster(struct ph_operation *op, struct ph_id user)
 {
     const char *address = ph_op_postmaster_address(op, user);
     if (address != NULL) {
@@ -84,7 +84,7 @@ static int check_postmaster(struct ph_operation *op, struct ph_id user)
     return PH_OK;
 }
 
-static int check_journal(struct ph_operation *op, struct ph_id user)
+int ph_departure_check_journal(struct ph_operation *op, struct ph_id user)
 {
     const struct ph_rule_job job = ph_op_rule_job(op);
     const struct ph_bytes account = ph_term_account(user, &op->arena);
@@ -101,34 +101,6 @@ static int check_journal(struct ph_operation *op, struct ph_id user)
     return result == PH_OK && !ph_op_flag(op, "force") ? ph_op_journal_check_target(op, user) : result;
 }
 
-int ph_departure_check_duties(struct ph_operation *op, struct ph_id user)
-{
-    PH_TRY(check_postmaster(op, user));
-    return check_journal(op, user);
-}
-
-static int count_member(const struct ph_mapping *mapping, void *ctx)
-{
-    (void)mapping;
-    ++*(unsigned *)ctx;
-    return PH_OK;
-}
-
-/* Mail for such an address is refused, or goes to a catch-all. */
-void ph_departure_warn_of_empty_groups(struct ph_operation *op)
-{
-    const json_t *groups = json_object_get(op->result, "groups");
-    for (size_t i = 0; i < json_array_size(groups); i++) {
-        const char *group = json_string_value(json_array_get(groups, i));
-        unsigned members = 0;
-        if (ph_mapping_list(op->admin->accounts, ph_bytes_str(group), count_member, &members, NULL) ==
-                PH_OK &&
-            members == (ph_op_flag(op, "dry-run") ? 1 : 0)) {
-            ph_op_warn(op, ph_arena_printf(&op->arena, "%s has no other members", group));
-        }
-    }
-}
-
 void ph_departure_warn_of_lost_forward(struct ph_operation *op, struct ph_id user)
 {
     if (ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_CLOSED, user.text, NULL,
@@ -141,24 +113,6 @@ void ph_departure_warn_of_lost_forward(struct ph_operation *op, struct ph_id use
                 "%s has left, and their mail is refused without a forward: run `user leave %s --forward ADDRESS`",
                 name, name));
     }
-}
-
-void ph_departure_warn_of_lost_forwards(struct ph_operation *op)
-{
-    const json_t *users = json_object_get(op->result, "forwarded_by");
-    for (size_t i = 0; i < json_array_size(users); i++) {
-        ph_departure_warn_of_lost_forward(op, ph_op_id_of(op, ph_op_bytes_of(json_array_get(users, i))));
-    }
-}
-
-int ph_departure_forget_empty(struct ph_operation *op, const char *list)
-{
-    const json_t *addresses = ph_op_flag(op, "dry-run") ? NULL : json_object_get(op->result, list);
-    for (size_t i = 0; i < json_array_size(addresses); i++) {
-        PH_TRY(ph_op_forget_rules(op, ph_rules_forget_group,
-                                  ph_bytes_str(json_string_value(json_array_get(addresses, i)))));
-    }
-    return PH_OK;
 }
 
 /* The suspension comes first, so that no session undoes the rest. The queue comes last, because it may need another datacenter. */

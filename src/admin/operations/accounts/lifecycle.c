@@ -15,6 +15,7 @@
 #include "admin/core/subject.h"
 #include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/customer.h"
+#include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/accounts/missing_target.h"
 #include "admin/operations/accounts/rename_changes.h"
 #include "admin/operations/mail/expire.h"
@@ -323,7 +324,6 @@ int ph_op_user_suspend(struct ph_operation *op)
 
 int ph_op_user_resume(struct ph_operation *op)
 {
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_id user = {0};
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
     PH_TRY(ph_op_settled_user(op, &user));
@@ -334,11 +334,7 @@ int ph_op_user_resume(struct ph_operation *op)
     if (ph_op_author(op->request) != PH_AUTHOR_SITE && !ph_user_is_suspended(op->admin->accounts, user)) {
         return result;
     }
-    if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_CLOSED, user.text, NULL, NULL)) {
-        result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user.text, PH_BYTES(""), op->err);
-        ph_op_warn(op,
-                   "what `user leave` removed does not come back, and its forward stays: see `user show`");
-    }
+    result = result == PH_OK ? ph_departure_reopen(op, user) : result;
     return result == PH_OK ? ph_user_set_suspended(op->admin->accounts, user, false, op->err) : result;
 }
 

@@ -1,51 +1,109 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `user leave`: the user keeps their mail and loses all access. New mail is forwarded or refused. */
+/* `user leave`: the user keeps their mail and loses all access. New mail is forwarded or refused. `user resume` reopens the account. */
 #include "account/address.h"
-#include "account/directory/directory.h"
+#include "account/mapping/james_mappings.h"
 #include "account/mapping/references.h"
 #include "account/user_name.h"
-#include "admin/account/journals.h"
+#include "admin/account/withdrawn.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/accounts/missing_target.h"
 #include "admin/operations/policy/journal_address.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
 
-/* An alias with several targets keeps the leaver, and cannot be taken out of a group without its other targets. */
-static int warn_of_shared_aliases(struct ph_operation *op, struct ph_id user)
+static bool is_closed(const struct ph_operation *op, struct ph_id user)
+{
+    return ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_CLOSED, user.text, NULL,
+                                NULL);
+}
+
+static int set_closed(struct ph_operation *op, struct ph_id user, const char *value)
+{
+    return ph_op_flag(op, "dry-run")
+               ? PH_OK
+               : ph_account_state_set(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_CLOSED, user.text,
+                                      ph_bytes_str(value), op->err);
+}
+
+/* ---- Groups, and the forwards of colleagues ---- */
+
+struct links {
+    struct ph_reference *removable;
+    struct ph_reference *last_members; /* their groups would end without them */
+};
+
+static int count_target(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)mapping;
+    ++*(int *)ctx;
+    return PH_OK;
+}
+
+/* Aliases are the user's own, and so is the mail of an earlier leaver. */
+static int find_links(struct ph_operation *op, struct ph_id user, struct links *out_links)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_reference *alias = NULL;
+    struct ph_reference *first = NULL;
     PH_TRY(
-        ph_references_find_all(accounts, user, op->admin->subaddress_separator, &op->arena, &alias, op->err));
-    for (; alias != NULL; alias = alias->next) {
-        struct ph_reference *other = NULL;
-        unsigned targets = 0;
-        PH_TRY(ph_references_count_targets(accounts, &alias->mapping, &targets, op->err));
-        PH_TRY(targets > 1
-                   ? ph_references_find_exact(accounts, alias->mapping.source_id, &op->arena, &other, op->err)
-                   : PH_OK);
-        while (other != NULL && other->mapping.type == PH_MAPPING_ALIAS) {
-            other = other->next;
+        ph_references_find_all(accounts, user, op->admin->subaddress_separator, &op->arena, &first, op->err));
+    for (const struct ph_reference *one = first; one != NULL; one = one->next) {
+        const struct ph_mapping *mapping = &one->mapping;
+        struct ph_reference **list = &out_links->removable;
+        if (mapping->type == PH_MAPPING_ALIAS || is_closed(op, mapping->source_id)) {
+            continue;
         }
-        if (other != NULL) {
-            ph_op_warn(
-                op,
-                ph_arena_printf(
-                    &op->arena,
-                    "the forward also gets the mail of a group or a colleague through an alias: run `alias remove %s %s`",
-                    ph_arena_strdup(&op->arena, alias->mapping.source),
-                    ph_arena_strdup(&op->arena, alias->mapping.target)));
+        if (mapping->type == PH_MAPPING_GROUP) {
+            int others = 0;
+            PH_TRY(ph_mapping_list(accounts, mapping->source, count_target, &others, op->err));
+            for (const struct ph_reference *own = first; own != NULL; own = own->next) {
+                others -= ph_id_eq(own->mapping.source_id, mapping->source_id) ? 1 : 0;
+            }
+            list = others > 0 ? list : &out_links->last_members;
+        }
+        *list = ph_arena_copy(&op->arena, &(struct ph_reference){*mapping, *list}, sizeof **list);
+    }
+    return PH_OK;
+}
+
+static int remove_links(struct ph_operation *op, const struct ph_reference *link)
+{
+    for (; link != NULL; link = link->next) {
+        const char *member = link->mapping.type == PH_MAPPING_GROUP ? "groups" : "forwarded_by";
+        if (json_object_get(op->result, member) == NULL) {
+            json_object_set_new(op->result, member, json_array());
+        }
+        json_array_append_new(json_object_get(op->result, member), ph_op_string(link->mapping.source));
+        if (!ph_op_flag(op, "dry-run")) {
+            PH_TRY(ph_withdrawn_note_mapping(op->admin, &link->mapping, op->err));
+            PH_TRY(ph_reference_remove(op->admin->accounts, &link->mapping, op->err));
         }
     }
     return PH_OK;
 }
 
+/* James delivers too, and does not know that an account is closed. */
+static int find_links_of_james(struct ph_operation *op, struct ph_id user, bool has_forward,
+                               struct links *out_links)
+{
+    PH_TRY(ph_accounts_is_shared_with_james(op->admin->accounts) ? find_links(op, user, out_links) : PH_OK);
+    return has_forward && out_links->last_members != NULL
+               ? ph_fail(
+                     op->err, PH_ECONFLICT,
+                     "James would forward the mail of %.120s: give that group another member, or remove it",
+                     ph_arena_strdup(&op->arena, out_links->last_members->mapping.source))
+               : PH_OK;
+}
+
+/* ---- Leaving ---- */
+
 static int check_forward(struct ph_operation *op, struct ph_id user, struct ph_mapping *forward)
 {
     struct ph_targets targets;
     PH_TRY(ph_address_canonical(forward->target, &op->arena, &forward->target, op->err));
-    if (ph_bytes_eq(forward->target, forward->source) ||
+    if (ph_id_eq(ph_recipient_owner(op->admin->accounts, op->admin->subaddress_separator, forward->target,
+                                    &op->arena),
+                 user) ||
+        ph_bytes_eq(forward->target, forward->source) ||
         ph_departure_is_only_recipient(op, ph_arena_strdup(&op->arena, forward->target), user)) {
         return ph_fail(op->err, PH_EINVALID, "--forward: expected another address than the user's");
     }
@@ -61,59 +119,78 @@ static int check_forward(struct ph_operation *op, struct ph_id user, struct ph_m
     return PH_OK;
 }
 
-static bool gets_journal(struct ph_operation *op, struct ph_id user)
+static const char *describe_new_mail(struct ph_operation *op, struct ph_id user, struct ph_bytes forward)
 {
-    for (const struct ph_journal *journal = ph_journals_list(op); journal != NULL; journal = journal->next) {
-        if (ph_bytes_eq(journal->address, ph_op_address(op, user)) ||
-            (journal->result == PH_OK && ph_id_eq(journal->targets.owner, user))) {
-            return true;
-        }
+    if (forward.len > 0) {
+        return ph_arena_printf(&op->arena, "goes to %s", ph_arena_strdup(&op->arena, forward));
     }
-    return false;
+    const struct ph_bytes route = ph_rule_get(op->admin->accounts, PH_RULE_ROUTE,
+                                              ph_term_holder(user, &op->arena), PH_BYTES(""), &op->arena);
+    return route.len > 0 ? "follows the user's route" : "is refused";
 }
 
-/* The mailbox is closed last: until the forward is there, it takes the mail that would otherwise be refused. */
+/* The forward exists only while the account is closed, or it would get the mail of groups. */
 int ph_op_user_leave(struct ph_operation *op)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_id user = {0};
     struct ph_mapping forward = {.type = PH_MAPPING_FORWARD};
+    struct links links = {0};
     const bool has_forward = json_object_get(op->request->arguments, "forward") != NULL;
-    const bool is_real = !ph_op_flag(op, "dry-run");
     PH_TRY(ph_departure_find_user(op, &user));
-    int result = ph_op_check_site_suspension(op, user);
-    result = result == PH_OK ? ph_op_journal_check_caller(op, ph_op_address(op, user)) : result;
+    PH_TRY(ph_op_check_site_suspension(op, user));
+    PH_TRY(ph_op_journal_check_caller(op, ph_op_address(op, user)));
     forward.source = ph_user_address(accounts, user, &op->arena);
     /* A user of James without a domain has forwards under their address in the default domain. */
     forward.source_id = ph_bytes_eq(forward.source, ph_op_address(op, user)) ? user : PH_NO_ID;
-    result = result == PH_OK && has_forward ? ph_op_text(op, "forward", &forward.target) : result;
-    if (result == PH_OK) {
-        result = has_forward ? check_forward(op, user, &forward) : ph_departure_check_duties(op, user);
-    }
-    bool is_in_directory = false;
-    if (result == PH_OK && has_forward &&
-        ph_user_is_in_directory(accounts, user, &is_in_directory, op->err) == PH_OK && is_in_directory &&
-        ph_user_check_current(accounts, ph_op_address(op, user), NULL) != PH_ENOTFOUND) {
-        ph_op_warn(op,
-                   "remove the user from their groups in the directory, or the forward gets that mail too");
-    }
-    if (result == PH_OK && has_forward && gets_journal(op, user)) {
-        ph_op_warn(op, "the user gets a journal, so the forward gets it too: see `policy list`");
-    }
-    result = result == PH_OK ? ph_departure_end_access(op, user, PH_ACCOUNT_LEAVE, "scheduled") : result;
-    result = result == PH_OK ? ph_departure_forget_empty(op, "groups") : result;
-    result = result == PH_OK && has_forward ? warn_of_shared_aliases(op, user) : result;
-    result = result == PH_OK && is_real && has_forward ? ph_mapping_add(accounts, &forward, op->err) : result;
-    ph_departure_warn_of_empty_groups(op);
-    ph_departure_warn_of_lost_forwards(op);
-    if (result == PH_OK && is_real) {
-        result = ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user.text,
-                                      PH_BYTES("1"), op->err);
-    }
+    PH_TRY(has_forward ? ph_op_text(op, "forward", &forward.target) : PH_OK);
+    PH_TRY(has_forward ? check_forward(op, user, &forward) : ph_departure_check_postmaster(op, user));
+    PH_TRY(ph_departure_check_journal(op, user));
+    PH_TRY(find_links_of_james(op, user, has_forward, &links));
+    const bool was_closed = is_closed(op, user);
+    PH_TRY(has_forward && was_closed ? set_closed(op, user, PH_RECIPIENT_FORWARD_CHANGES) : PH_OK);
+    PH_TRY(ph_departure_end_access(op, user, PH_ACCOUNT_LEAVE, "scheduled"));
+    PH_TRY(remove_links(op, links.removable));
+    PH_TRY(has_forward && !was_closed ? set_closed(op, user, PH_RECIPIENT_FORWARD_CHANGES) : PH_OK);
+    PH_TRY(has_forward && !ph_op_flag(op, "dry-run") ? ph_mapping_add(accounts, &forward, op->err) : PH_OK);
+    PH_TRY(set_closed(op, user, "1"));
     ph_departure_put_notice(
         op, ph_arena_printf(
                 &op->arena,
-                "The user is suspended and keeps their mail. New mail for the address and its aliases %s%s.",
-                has_forward ? "goes to " : "is refused", ph_arena_strdup(&op->arena, forward.target)));
-    return result;
+                "The user is suspended and keeps their mail. New mail for the address and its aliases %s.",
+                describe_new_mail(op, user, forward.target)));
+    return PH_OK;
+}
+
+/* ---- Returning ---- */
+
+static const char *name_sources(struct ph_operation *op, const char *intro, const struct ph_reference *link)
+{
+    const char *text = "";
+    for (; link != NULL; link = link->next) {
+        text =
+            ph_arena_printf(&op->arena, "%s%s%s%s", text, text[0] == '\0' ? intro : ", ",
+                            ph_arena_strdup(&op->arena, link->mapping.source), link->next == NULL ? "." : "");
+    }
+    return text;
+}
+
+/* The account opens last, so that an interrupted command can be repeated. */
+int ph_departure_reopen(struct ph_operation *op, struct ph_id user)
+{
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    struct links links = {0};
+    if (!is_closed(op, user)) {
+        return PH_OK;
+    }
+    PH_TRY(find_links(op, user, &links));
+    PH_TRY(remove_links(op, links.removable));
+    PH_TRY(set_closed(op, user, PH_RECIPIENT_FORWARD_CHANGES));
+    PH_TRY(ph_account_clear_kind(&job, PH_RECORD_FORWARDS));
+    PH_TRY(set_closed(op, user, ""));
+    ph_departure_put_notice(
+        op, ph_arena_printf(&op->arena, "The user gets their own mail again, and has no forward.%s%s",
+                            name_sources(op, " They were taken out of ", links.removable),
+                            name_sources(op, " They are still the only member of ", links.last_members)));
+    return PH_OK;
 }

@@ -4,9 +4,11 @@
 #include "account/holds.h"
 #include "admin/account/interrupted.h"
 #include "admin/account/name_claim.h"
+#include "admin/account/rule_cleanup.h"
 #include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/policy/journal_address.h"
+#include "admin/operations/policy/rules.h"
 #include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "store/account/user.h"
@@ -48,6 +50,17 @@ static int find_user(struct ph_operation *op, struct ph_bytes address, struct ph
     return result;
 }
 
+/* Removes the rules of the addresses in the result's member LIST that have lost their last target. */
+static int forget_empty(struct ph_operation *op, const char *list)
+{
+    const json_t *addresses = ph_op_flag(op, "dry-run") ? NULL : json_object_get(op->result, list);
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        PH_TRY(ph_op_forget_rules(op, ph_rules_forget_group,
+                                  ph_bytes_str(json_string_value(json_array_get(addresses, i)))));
+    }
+    return PH_OK;
+}
+
 static int remove_user(struct ph_operation *op, struct ph_bytes address)
 {
     struct ph_account_job job = ph_op_account_job(op, PH_NO_ID);
@@ -57,7 +70,8 @@ static int remove_user(struct ph_operation *op, struct ph_bytes address)
     PH_TRY(ph_holds_check_free_everywhere(op->admin->accounts, user, op->err));
     const bool is_current = ph_user_is_current(op->admin->accounts, user);
     PH_TRY(is_current ? ph_op_journal_check_caller(op, address) : PH_OK);
-    PH_TRY(is_current ? ph_departure_check_duties(op, user) : PH_OK);
+    PH_TRY(is_current ? ph_departure_check_postmaster(op, user) : PH_OK);
+    PH_TRY(is_current ? ph_departure_check_journal(op, user) : PH_OK);
     PH_TRY(ph_op_hold_mail(op, user, "scheduled"));
     const size_t members = json_object_size(op->result);
     PH_TRY(is_current ? ph_op_end_other_names(op, user) : PH_OK);
@@ -66,10 +80,8 @@ static int remove_user(struct ph_operation *op, struct ph_bytes address)
         ph_departure_put_notice(op, "Removed with the user and their mail:");
     }
     warn_of_entry(op, address);
-    ph_departure_warn_of_lost_forwards(op);
-    ph_departure_warn_of_empty_groups(op);
-    PH_TRY(ph_departure_forget_empty(op, "groups"));
-    return ph_departure_forget_empty(op, "aliases");
+    PH_TRY(forget_empty(op, "groups"));
+    return forget_empty(op, "aliases");
 }
 
 int ph_op_user_remove(struct ph_operation *op)

@@ -111,8 +111,10 @@ int ph_op_journal_check_target(struct ph_operation *op, struct ph_id user)
     const struct ph_bytes address = ph_op_address(op, user);
     for (const struct ph_journal *journal = ph_journals_list(op); journal != NULL; journal = journal->next) {
         const struct ph_targets *targets = &journal->targets;
-        if (targets->passed != NULL && targets->count == 1 && targets->outside_count == 0 &&
-            ph_id_eq(targets->list[0].user, user) && !ph_bytes_eq(journal->of, address) &&
+        const bool is_only_user =
+            ph_id_eq(targets->owner, user) ||
+            (targets->count == 1 && targets->outside_count == 0 && ph_id_eq(targets->list[0].user, user));
+        if (targets->passed != NULL && is_only_user && !ph_bytes_eq(journal->of, address) &&
             !ph_bytes_eq(targets->address, address)) {
             return refuse(op, journal, "through an alias, the user");
         }

@@ -3,6 +3,7 @@
 #include "admin/operations/provision/provision-private.h"
 
 #include "account/domain_tenure.h"
+#include "account/mapping/james_mappings.h"
 #include "account/mapping/planned.h"
 #include "admin/account/withdrawn.h"
 #include "admin/operations/accounts/missing_target.h"
@@ -98,19 +99,23 @@ static enum ph_provision_phase phase_of(unsigned type, const char *source, const
     return source[0] == '@' && target[0] == '@' ? PH_PHASE_DOMAIN_ALIASES : PH_PHASE_MAPPINGS;
 }
 
-/* A leaver keeps aliases, and the forward of `user leave`. */
+/* A leaver keeps the forward of `user leave`, and the mappings that lead to them. Beside James, of those only the aliases stay. */
 static bool is_withdrawn(struct ph_provision_plan *plan, const json_t *node, unsigned type,
                          const char *source, const char *target)
 {
     const unsigned of_forward =
         PH_ACCOUNT_LOCKDOWN | (ph_provision_knows_leaver(plan, source) ? 0U : PH_ACCOUNT_LEAVE);
-    const struct ph_provision_grant grant = {
-        node,
-        ph_arena_printf(&plan->op->arena, "the %s %s to %s", ph_provision_mapping_types[type].name, source,
-                        target),
-        ph_kind_of_mapping(type),
-        {source, target},
-        {type == PH_MAPPING_FORWARD ? of_forward : 0, type == PH_MAPPING_ALIAS ? 0 : PH_ACCOUNT_LEAVE}};
+    const unsigned of_target =
+        type != PH_MAPPING_ALIAS && ph_accounts_is_shared_with_james(plan->op->admin->accounts)
+            ? PH_ACCOUNT_LEAVE
+            : 0U;
+    const struct ph_provision_grant grant = {node,
+                                             ph_arena_printf(&plan->op->arena, "the %s %s to %s",
+                                                             ph_provision_mapping_types[type].name, source,
+                                                             target),
+                                             ph_kind_of_mapping(type),
+                                             {source, target},
+                                             {type == PH_MAPPING_FORWARD ? of_forward : 0, of_target}};
     return ph_provision_skips_grant(plan, &grant);
 }
 

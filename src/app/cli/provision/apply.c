@@ -2,7 +2,7 @@
 /*
  * `posthouse apply`: reads the file, asks for the plan (admin/operations/provision/provision.h), and runs its steps.
  *
- * A step can have effects that the plan did not foresee: `user leave` removes the user from their groups. The plan is therefore made
+ * A step can have effects that the plan did not foresee: `user resume` takes a leaver out of their groups. The plan is therefore made
  * again after any change, and the command succeeds only once it is empty. Passwords leave this process only for users who are added.
  */
 #include <stdlib.h>
