@@ -114,6 +114,7 @@ struct ph_mapping {
     /* Reading fills in both ids. On writing, one that is set takes the place of its address. */
     struct ph_id source_id;
     struct ph_id target_id;
+    bool is_copy; /* on writing: it comes from a restore, so a forward is not approved (account/epoch.h) */
 };
 enum { PH_MAPPING_TARGETS_MAX = 10000 }; /* of one source */
 /* An outside target needs can_send, and cannot be a whole domain: PH_EDENIED otherwise. A mapping onto itself alone is PH_EINVALID.
@@ -130,7 +131,7 @@ int ph_mapping_check(struct ph_accounts *accounts, const struct ph_mapping *mapp
 /* An alias or a group ends with its last target, and so do its rules, its rights and the mappings that lead to it. */
 int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                       struct ph_error *err) PH_MUST_USE;
-/* Of one source address, or of all with an empty SOURCE. */
+/* Of one source address, or of all with an empty SOURCE. No list has the forwards that a lockdown holds (account/mapping/references.h). */
 int ph_mapping_list(struct ph_accounts *accounts, struct ph_bytes source_or_empty,
                     int (*each)(const struct ph_mapping *mapping, void *ctx), void *ctx,
                     struct ph_error *err) PH_MUST_USE;

@@ -6,6 +6,7 @@
 
 #include "account/account_state.h"
 #include "account/domain_settings.h"
+#include "account/epoch.h"
 #include "account/ids.h"
 #include "base/rfc3339.h"
 
@@ -76,6 +77,9 @@ static void take_rule(struct ph_bytes name, struct ph_bytes value, void *ctx)
         const struct ph_bytes term =
             search->wants_deputies ? ph_bytes_from(name, tab + 1) : ph_bytes_first(name, tab);
         item.user = ph_id_stored(ph_arena_bytes(search->arena, ph_bytes_from(term, TERM_PREFIX_BYTES)));
+        item.item =
+            ph_bytes_str(ph_arena_printf(search->arena, "%s\t%s", ph_arena_strdup(search->arena, name),
+                                         ph_arena_strdup(search->arena, value)));
         search->first = ph_arena_copy(search->arena, &item, sizeof item);
     }
 }
@@ -94,6 +98,7 @@ static struct ph_deputation *find_others(struct ph_accounts *accounts, struct ph
     for (struct ph_deputation **link = &search.first; *link != NULL;) {
         struct ph_deputation *item = *link;
         if (ph_id_is_current(states, item->user) &&
+            ph_epoch_allows(states, wants_deputies ? item->user : user, PH_RULE_DEPUTY, item->item) &&
             !ph_domains_are_apart(accounts, ph_id_address(states, item->user), ph_id_address(states, user))) {
             link = &item->next;
         } else {

@@ -15,6 +15,7 @@ sources = files(
   'account/domain_move.c',
   'account/forward_author.c',
   'account/group_reach.c',
+  'account/held_items.c',
   'account/interrupted.c',
   'account/journals.c',
   'account/lifetimes.c',

@@ -6,6 +6,7 @@
 #include "delivery/resume.h"
 
 #include "account/domain_settings.h"
+#include "account/user_name.h"
 #include "auth/credential/valid_after.h"
 #include "base/local.h"
 #include "base/text/spelling.h"
@@ -310,4 +311,43 @@ int ph_delivery_release(struct ph_deliveries *deliveries, const struct ph_queue_
     }
     ph_delivery_free(&run.delivery);
     return result;
+}
+
+/* The message has passed the checks and the journal of its origin, and was accepted, so only the user's filing applies. */
+static int deliver_to_owner(struct ph_deliveries *deliveries, const struct ph_queue_message *message,
+                            struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_queue_message own = *message;
+    struct ph_resumption done = {.arena = &arena};
+    struct run run = {.message = &own, .out = &done, .has_local = true};
+    unsigned index = 0;
+    own.origin.entry = PH_ENTRY_DELIVER;
+    own.recipient_count = 1;
+    own.user = "";
+    own.user_id = PH_NO_ID;
+    begin(&run, deliveries);
+    run.delivery->rules = PH_ORIGIN_FILED;
+    const struct ph_bytes address =
+        ph_user_address(deliveries->options.accounts, ph_queue_account_id(message), &arena);
+    int result = ph_delivery_add_recipient(run.delivery, address, &index, err);
+    add_outcome(&run, 0, result == PH_OK ? (int)index : NOT_ADDED, result, err->text);
+    if (result == PH_OK) {
+        ph_delivery_set_recipient_dsn(run.delivery, index, PH_NOTIFY_NEVER, PH_BYTES(""));
+        result = deliver(&run, err);
+    }
+    const struct ph_queue_result *outcome = &done.outcomes[0].result;
+    ph_delivery_free(&run.delivery);
+    return result == PH_OK && outcome->state == PH_QUEUE_SENT
+               ? PH_OK
+               : ph_fail(err, outcome->state == PH_QUEUE_FAILED ? PH_ECONFLICT : PH_EUNAVAILABLE,
+                         "cannot deliver the message to its user: %s", outcome->reply);
+}
+
+int ph_delivery_return(struct ph_deliveries *deliveries, const struct ph_queue_message *message,
+                       struct ph_error *err)
+{
+    PH_TRY((message->marks & PH_QUEUE_KEPT) != 0 ? PH_OK : deliver_to_owner(deliveries, message, err));
+    const int result = ph_queue_act(deliveries->options.sending.queue, &message->id, PH_QUEUE_DELETE, err);
+    return result == PH_ENOTFOUND ? PH_OK : result;
 }

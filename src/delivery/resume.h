@@ -36,5 +36,9 @@ bool ph_delivery_resume(struct ph_deliveries *deliveries, struct ph_queue_item *
  * accepts it, or if one may do so later. */
 int ph_delivery_release(struct ph_deliveries *deliveries, const struct ph_queue_message *message,
                         struct ph_resumption *resumption, struct ph_error *err) PH_MUST_USE;
+/* Delivers MESSAGE, which its owner was passing on, to that user unless they have it already, and then deletes it from the queue.
+ * PH_ECONFLICT: the user does not accept it. After any failure it is still queued. */
+int ph_delivery_return(struct ph_deliveries *deliveries, const struct ph_queue_message *message,
+                       struct ph_error *err) PH_MUST_USE;
 
 #endif

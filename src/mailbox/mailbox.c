@@ -75,7 +75,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
         }
         ph_names_unlock(mailboxes->name_locks, user);
         if (result == PH_OK && has_parent && is_new) {
-            result = ph_acl_inherit(mailboxes, &parent, &row.id, err);
+            result = ph_acl_inherit(mailboxes, user, &parent, &row.id, err);
         } else if (result == PH_OK && !is_new) {
             result = ph_acl_hide_from_deputies(mailboxes, &row, err);
         }

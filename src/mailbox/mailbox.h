@@ -88,6 +88,7 @@ struct ph_access {
     struct ph_id user;      /* the authenticated user */
     bool is_administrator;  /* the command line, delivery */
     const struct ph_by *by; /* NULL: the server itself, or its administrator */
+    bool is_copy;           /* a restore or an import, which approves nothing (account/epoch.h) */
 };
 
 struct ph_mailbox {

@@ -180,7 +180,7 @@ int ph_replica_plan_scripts(struct ph_mailboxes *mailboxes, struct ph_id user, s
         if (result == PH_OK) {
             layout->put(&catalog, &list.items[i], text, 0);
         }
-        if (result == PH_OK && list.items[i].is_active) {
+        if (result == PH_OK && (list.items[i].is_active || list.items[i].is_held)) {
             layout->activate(&catalog, NULL, &list.items[i]);
         }
     }

@@ -65,6 +65,7 @@ int ph_queue_record_act(struct ph_queue_message *message, struct ph_queue_change
     if (action == PH_QUEUE_RETRY && message->is_held) {
         return ph_fail(err, PH_ECONFLICT, "the message is held; release it to send it");
     }
+    message->origin.epoch = change.epoch > message->origin.epoch ? change.epoch : message->origin.epoch;
     if (action == PH_QUEUE_RETRY) {
         message->not_before_us = message->not_before_us > now_us ? now_us : message->not_before_us;
         message->next_attempt_us = now_us;
@@ -133,6 +134,7 @@ static int apply(struct ph_queue *queue, struct ph_queue_item *item, struct ph_q
     }
     ph_queue_set_hold(queue, item, message.is_held, message.hold);
     item->marks = message.marks;
+    item->epoch = message.origin.epoch;
     item->not_before_us = message.not_before_us;
     item->next_attempt_us = message.next_attempt_us;
     ph_queue_reschedule(queue, item);
@@ -246,6 +248,13 @@ void ph_queue_act_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t
                        enum ph_queue_action action, int *out_results, struct ph_error *err)
 {
     change_each(queue, ids, count, (struct ph_queue_change){.action = action}, out_results, err);
+}
+
+void ph_queue_release_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count, uint64_t epoch,
+                           int *out_results, struct ph_error *err)
+{
+    change_each(queue, ids, count, (struct ph_queue_change){.action = PH_QUEUE_RELEASE, .epoch = epoch},
+                out_results, err);
 }
 
 int ph_queue_delete_recipients(struct ph_queue *queue, const struct ph_uuid *id, struct ph_bytes pattern,

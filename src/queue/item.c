@@ -20,6 +20,7 @@ int ph_queue_item_new(struct ph_bytes record, struct ph_queue_item **out_item, s
     item->is_held = snapshot.message.is_held;
     item->hold = snapshot.message.hold;
     item->marks = snapshot.message.marks;
+    item->epoch = snapshot.message.origin.epoch;
     item->not_before_us = snapshot.message.not_before_us;
     item->next_attempt_us = snapshot.message.next_attempt_us;
     item->version = snapshot.version;
@@ -154,6 +155,7 @@ struct ph_queue_message ph_queue_item_state(const struct ph_queue_item *item)
     message.is_held = item->is_held;
     message.hold = item->hold;
     message.marks = item->marks;
+    message.origin.epoch = item->epoch;
     message.not_before_us = item->not_before_us;
     message.next_attempt_us = item->next_attempt_us;
     return message;

@@ -32,6 +32,7 @@ struct ph_journal;
 struct ph_queue_change {
     enum ph_queue_action action;
     struct ph_bytes pattern; /* of PH_QUEUE_DELETE_RECIPIENTS */
+    uint64_t epoch;          /* of PH_QUEUE_RELEASE; may be 0 */
 };
 
 struct ph_journal_ops {

@@ -77,6 +77,8 @@ enum ph_queue_mark {
     PH_QUEUE_DELEGATED = 128, /* the hold is not the site's, so a customer may release it */
     PH_QUEUE_CROSSING =
         256, /* with PH_QUEUE_ROUTED: some recipients are another customer's (delivery/outgoing/crossing.h) */
+    PH_QUEUE_REDIRECTED = 512, /* by the user's own script */
+    PH_QUEUE_KEPT = 1024,      /* of mail that its owner passes on: they also have it in a mailbox */
 };
 
 enum { PH_QUEUE_CLIENT_MAX = 48 };
@@ -93,6 +95,7 @@ struct ph_queue_origin {
     const char *owner;     /* see ph_queue_owner; NULL or empty: the message's user */
     struct ph_bytes from;  /* as in struct ph_by, for the history; may be empty */
     struct ph_id owner_id; /* see ph_queue_owner_id */
+    uint64_t epoch;        /* of the owner (account/epoch.h), when it was queued or released */
 };
 
 struct ph_queue_message {
@@ -150,6 +153,14 @@ static inline const char *ph_queue_account(const struct ph_queue_message *messag
 static inline struct ph_id ph_queue_account_id(const struct ph_queue_message *message)
 {
     return ph_queue_owner(message)[0] == '@' ? PH_NO_ID : ph_queue_owner_id(message);
+}
+
+/* Reports whether MESSAGE is incoming mail that the owner's forward or redirect passes on. */
+static inline bool ph_queue_is_passed_on(const struct ph_queue_message *message)
+{
+    return ph_id_is_set(ph_queue_account_id(message)) &&
+           ((message->marks & PH_QUEUE_REDIRECTED) != 0 ||
+            !ph_id_eq(ph_queue_owner_id(message), ph_queue_user_id(message)));
 }
 
 /* Reports whether an administrator of the whole site holds MESSAGE. */

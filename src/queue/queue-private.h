@@ -32,6 +32,7 @@ struct ph_queue_item {
     bool is_held;
     enum ph_hold hold;
     unsigned marks;
+    uint64_t epoch;
     uint64_t not_before_us;
     uint64_t next_attempt_us;
 

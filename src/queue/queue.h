@@ -137,6 +137,9 @@ int ph_queue_act(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue
 /* The same for COUNT messages, which share their syncs. ERR describes one of the failures. */
 void ph_queue_act_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
                        enum ph_queue_action action, int *out_results, struct ph_error *err);
+/* The same for PH_QUEUE_RELEASE, which also raises the epoch of the messages to EPOCH. */
+void ph_queue_release_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count, uint64_t epoch,
+                           int *out_results, struct ph_error *err);
 
 /* Reports whether RECIPIENT is pending, and is the address or in the "@domain" that PATTERN names. */
 bool ph_queue_recipient_is_selected(const struct ph_queue_recipient *recipient, struct ph_bytes pattern);

@@ -9,7 +9,8 @@
  *     checksum of all the above (8 bytes, little-endian)
  *
  * The origin is stored as a last, canceled recipient with an empty address.
- * Its ORCPT is "ENTRY MARKS HOLD TRACE CLIENT MESSAGE-ID", with "-" for an empty word, and its reply is the text of the hold. Its host
+ * Its ORCPT is "ENTRY MARKS HOLD TRACE CLIENT MESSAGE-ID", with "-" for an empty word. ENTRY has ":EPOCH" appended unless that is 0.
+ * Its reply is the text of the hold. Its host
  * is the id of a bounce's held copy, or else the From address, or empty. A space and the owner follow, unless that is the user.
  */
 #include "queue/record.h"
@@ -81,7 +82,11 @@ static void put_origin(struct ph_buf *out, const struct ph_queue_message *messag
         ph_uuid_format(&origin->held_copy, held_copy);
     }
     put_text(out, "", 0);
-    ph_buf_printf(out, "%u %u %u %s %s ", origin->entry, message->marks, (unsigned)message->hold,
+    ph_buf_printf(out, "%u", origin->entry);
+    if (origin->epoch != 0) {
+        ph_buf_printf(out, ":%llu", (unsigned long long)origin->epoch);
+    }
+    ph_buf_printf(out, " %u %u %s %s ", message->marks, (unsigned)message->hold,
                   origin->trace[0] == '\0' ? "-" : origin->trace,
                   origin->client[0] == '\0' ? "-" : origin->client);
     put_text(out, origin->message_id, SIZE_MAX);
@@ -306,9 +311,15 @@ static void take_origin(struct ph_queue_message *message)
     const struct ph_queue_recipient *last = &message->recipients[message->recipient_count - 1];
     struct ph_queue_origin *origin = &message->origin;
     struct ph_bytes words = ph_bytes_str(last->original);
+    const struct ph_bytes first = ph_bytes_next_word(&words);
+    struct ph_bytes entry = ph_bytes_first(first, ph_bytes_find(first, ':'));
+    const struct ph_bytes epoch = ph_bytes_from(first, entry.len + 1);
     if (message->recipient_count == 1 || last->address[0] != '\0' ||
-        last->result.state != PH_QUEUE_CANCELED || (origin->entry = next_number(&words)) == 0) {
+        last->result.state != PH_QUEUE_CANCELED || (origin->entry = next_number(&entry)) == 0) {
         return;
+    }
+    if (!ph_bytes_to_u64(epoch, &origin->epoch)) {
+        origin->epoch = 0;
     }
     message->recipient_count--;
     message->marks = next_number(&words);

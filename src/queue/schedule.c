@@ -138,6 +138,7 @@ static void take_item(struct ph_queue *queue, struct ph_heap *heap, struct ph_qu
     item->message.is_held = false;
     item->message.hold = PH_HOLD_NONE;
     item->message.marks = item->marks;
+    item->message.origin.epoch = item->epoch;
     item->message.not_before_us = item->not_before_us;
     item->message.next_attempt_us = item->next_attempt_us;
     queue->taken++;

@@ -5,6 +5,7 @@
 
 #include "account/address.h"
 #include "account/domain_settings.h"
+#include "account/epoch.h"
 #include "account/listing.h"
 #include "account/mapping/mappings-private.h"
 #include "account/mapping/references.h"
@@ -352,9 +353,14 @@ static int redirect_row(const struct ph_mapping_row *row, struct ph_arena *arena
         arena, "%s%s@%s", ph_arena_strdup(arena, ph_bytes_first(base, base.len - ph_domain_of(base).len - 1)),
         ph_arena_strdup(arena, subaddress), ph_arena_strdup(arena, ph_domain_of(base)));
     const struct ph_bytes reference = ph_reference_of(r->accounts, ph_bytes_str(address), base, arena);
+    const struct ph_bytes text = ph_mapping_text(mapping.type, reference, arena);
+    struct ph_account_states *states = r->accounts->states;
+    if (mapping.type == PH_MAPPING_FORWARD &&
+        ph_epoch_allows(states, mapping.source_id, PH_RECORD_FORWARDS, row->mapping)) {
+        PH_TRY(ph_epoch_approve(states, mapping.source_id, PH_RECORD_FORWARDS, text, r->err));
+    }
     if (mapping.type == PH_MAPPING_FORWARD || !ph_id_eq(mapping.source_id, r->to)) {
-        PH_TRY(add_everywhere(r->accounts, mapping.source_id, ph_mapping_text(mapping.type, reference, arena),
-                              r->err));
+        PH_TRY(add_everywhere(r->accounts, mapping.source_id, text, r->err));
     }
     return ph_mapping_set_row(r->accounts, mapping.source_id, row->mapping, false, r->err);
 }

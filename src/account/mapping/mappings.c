@@ -18,12 +18,14 @@
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
+#include "account/epoch.h"
 #include "account/listing.h"
 #include "account/mapping/alias_target.h"
 #include "account/mapping/groups.h"
 #include "account/mapping/holders.h"
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/planned.h"
+#include "account/mapping/references.h"
 #include "account/user_name.h"
 #include "base/hash.h"
 #include "base/local.h"
@@ -194,6 +196,18 @@ static int format_mapping(struct ph_accounts *accounts, struct ph_mapping *mappi
 
 /* ---- Reading ---- */
 
+static bool is_forward_text(struct ph_bytes text)
+{
+    return ph_bytes_starts(text, ph_bytes_str(types[PH_MAPPING_FORWARD].prefix));
+}
+
+/* James adds and follows forwards without asking for an approval, so beside it only the removal by a lockdown ends them. */
+static bool awaits_review(struct ph_accounts *accounts, struct ph_bytes source, struct ph_bytes text)
+{
+    return is_forward_text(text) && !accounts->is_shared_with_james &&
+           !ph_epoch_allows(accounts->states, ph_user_id(accounts, source), PH_RECORD_FORWARDS, text);
+}
+
 static int collect(struct ph_bytes mapping, void *ctx)
 {
     struct ph_buf *text = ctx;
@@ -311,7 +325,8 @@ static bool next_mapping(struct ph_accounts *accounts, struct ph_bytes *rest, st
     while (rest->len > 0) {
         struct ph_bytes one = ph_bytes_first(*rest, ph_bytes_find(*rest, 0));
         *rest = ph_bytes_from(*rest, one.len + 1);
-        if (ph_mapping_parse(accounts, one, arena, out_mapping) && out_mapping->target.len > 0) {
+        if (ph_mapping_parse(accounts, one, arena, out_mapping) && out_mapping->target.len > 0 &&
+            !awaits_review(accounts, out_mapping->source, one)) {
             return true;
         }
     }
@@ -366,6 +381,29 @@ static int list_one(struct ph_accounts *accounts, struct ph_bytes source, struct
     return result;
 }
 
+int ph_forwards_list_held(struct ph_accounts *accounts, struct ph_id user,
+                          int (*each)(const struct ph_mapping *forward, struct ph_bytes item, void *ctx),
+                          void *ctx, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_mapping mapping = {0};
+    struct ph_bytes rest = {0};
+    if (ph_epoch_of(accounts->states, user) == 0 || accounts->is_shared_with_james ||
+        !ph_mapping_set_source(accounts, user, &mapping)) {
+        return PH_OK;
+    }
+    PH_TRY(ph_accounts_read_mappings(accounts, mapping.source, &arena, &rest, err));
+    while (rest.len > 0) {
+        const struct ph_bytes one = ph_bytes_first(rest, ph_bytes_find(rest, 0));
+        rest = ph_bytes_from(rest, one.len + 1);
+        if (awaits_review(accounts, mapping.source, one) &&
+            ph_mapping_parse(accounts, one, &arena, &mapping) && mapping.target.len > 0) {
+            PH_TRY(each(&mapping, one, ctx));
+        }
+    }
+    return PH_OK;
+}
+
 struct listing {
     struct ph_accounts *accounts;
     int (*each)(const struct ph_mapping *mapping, void *ctx);
@@ -408,7 +446,8 @@ static int list_row(const struct ph_mapping_row *row, struct ph_arena *arena, vo
     const struct listing *listing = ctx;
     struct ph_mapping mapping;
     if (!ph_mapping_set_source(listing->accounts, ph_mapping_row_source(row, arena), &mapping) ||
-        !ph_mapping_parse(listing->accounts, row->mapping, arena, &mapping) || mapping.target.len == 0) {
+        !ph_mapping_parse(listing->accounts, row->mapping, arena, &mapping) || mapping.target.len == 0 ||
+        awaits_review(listing->accounts, mapping.source, row->mapping)) {
         return PH_OK;
     }
     return listing->search == NULL ||
@@ -691,6 +730,9 @@ static int apply(struct ph_accounts *accounts, struct ph_id source, struct ph_by
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     const struct ph_mapping_row row = row_of(source, text);
+    if (!is_present && is_forward_text(text)) {
+        PH_TRY(ph_epoch_withdraw(accounts->states, source, PH_RECORD_FORWARDS, text, err));
+    }
     ph_plan_init(&plan, &arena);
     (is_present ? ph_store_mapping_add : ph_store_mapping_remove)(&plan, &row);
     ph_account_announce_with(accounts->states, &plan, PH_ACCOUNT_MAPPINGS_CHANGED, source.text);
@@ -838,8 +880,12 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
     PH_TRY(format_mapping(accounts, &canonical, &arena, &text, err));
     PH_TRY(accounts->is_shared_with_james ? prepare_for_james(accounts, &canonical, text, &arena, err)
                                           : ph_mapping_attach(accounts, &canonical, err));
+    const bool was_held = awaits_review(accounts, canonical.source, text);
+    if (was_held && !mapping->is_copy) {
+        PH_TRY(ph_epoch_approve(accounts->states, canonical.source_id, PH_RECORD_FORWARDS, text, err));
+    }
     const int result = apply(accounts, canonical.source_id, text, true, err);
-    return result == PH_ECONFLICT ? refuse_duplicate(err) : result;
+    return result != PH_ECONFLICT ? result : was_held ? PH_OK : refuse_duplicate(err);
 }
 
 int ph_mapping_store(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)

@@ -36,6 +36,10 @@ int ph_references_find_domain_aliases(struct ph_accounts *accounts, struct ph_by
 /* Counts the targets of the source of MAPPING, if that is an alias and no catch-all. Otherwise the count is 0. */
 int ph_references_count_targets(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                                 unsigned *out_count, struct ph_error *err) PH_MUST_USE;
+/* Lists the forwards of USER that a lockdown holds, each with its item (account/epoch.h). */
+int ph_forwards_list_held(struct ph_accounts *accounts, struct ph_id user,
+                          int (*each)(const struct ph_mapping *forward, struct ph_bytes item, void *ctx),
+                          void *ctx, struct ph_error *err) PH_MUST_USE;
 /* Removes MAPPING unless it is gone. A forward that is left with only its user's own copy goes too. */
 int ph_reference_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                         struct ph_error *err) PH_MUST_USE;

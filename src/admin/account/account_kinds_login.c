@@ -312,10 +312,17 @@ static int list_forwards(struct ph_kind_run *run)
     return PH_OK;
 }
 
+static int add_held_forward(const struct ph_mapping *forward, struct ph_bytes item, void *ctx)
+{
+    (void)item;
+    return add_forward(forward, ctx);
+}
+
 static int remove_forwards(struct ph_kind_run *run)
 {
     PH_LOCAL(forwards_fini) struct forwards forwards = {.run = run};
     PH_TRY(read_forwards(&forwards));
+    PH_TRY(ph_forwards_list_held(run->admin->accounts, run->user, add_held_forward, &forwards, run->err));
     for (size_t i = 0; i < forwards.list.count; i++) {
         PH_TRY(ph_withdrawn_note_mapping(run->admin, &forwards.list.items[i], run->err));
         PH_TRY(ph_reference_remove(run->admin->accounts, &forwards.list.items[i], run->err));

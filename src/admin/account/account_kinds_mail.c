@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that the mailbox layer keeps. */
+#include "account/mapping/james_mappings.h"
 #include "account/records.h"
 #include "admin/account/account_items.h"
 #include "admin/account/account_kind-private.h"
@@ -81,6 +82,11 @@ static int list_shares(struct ph_kind_run *run)
         PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
     }
     return PH_OK;
+}
+
+static int stop_shares(struct ph_kind_run *run)
+{
+    return ph_acl_lock_down(run->admin->mailboxes, run->user, run->err);
 }
 
 struct received {
@@ -272,12 +278,13 @@ static int list_redirects(struct ph_kind_run *run)
     return find_in_scripts(run, run->value);
 }
 
-/* The scripts are kept as evidence. */
+/* The scripts are kept as evidence. Beside James, a lockdown cannot hold the others. */
 static int stop_scripts(struct ph_kind_run *run)
 {
     json_auto_t *found = json_array();
     PH_TRY(find_in_scripts(run, found));
-    if (json_array_size(found) > 0) {
+    if (json_array_size(found) > 0 ||
+        (run->event == PH_ACCOUNT_LOCKDOWN && ph_accounts_is_shared_with_james(run->admin->accounts))) {
         return ph_scripts_activate(run->admin->mailboxes, &run->access, run->user, PH_BYTES(""), run->err);
     }
     return PH_OK;
@@ -297,7 +304,7 @@ static int stop_auto_replies(struct ph_kind_run *run)
 {
     struct ph_vacation vacation = {0};
     PH_TRY(ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err));
-    if (vacation.is_enabled) {
+    if (vacation.is_enabled || vacation.is_held) {
         vacation.is_enabled = false;
         PH_TRY(ph_vacation_set(run->admin->mailboxes, &run->access, run->user, &vacation, run->err));
     }
@@ -384,7 +391,7 @@ const struct ph_kind_steps ph_mail_steps[] = {
     {PH_RECORD_MAILBOXES, .remove = remove_mailboxes},
     {PH_RULE_HOLD, list_holds},
     {PH_RECORD_METADATA, .remove = remove_metadata},
-    {PH_RECORD_SHARES, list_shares},
+    {PH_RECORD_SHARES, list_shares, stop_shares},
     {PH_RECORD_ACCESS_TO, list_received, remove_received},
     {PH_RECORD_SUBSCRIPTIONS, .remove = remove_subscriptions},
     {PH_RECORD_QUOTA, list_quota, remove_quota, .restore = restore_quota},

@@ -48,6 +48,9 @@ static int list_rules(struct ph_kind_run *run)
     json_auto_t *items = ph_rule_items(&s.job, s.type, find_rules(run, &s));
     for (size_t i = 0; i < json_array_size(items); i++) {
         json_t *item = json_array_get(items, i);
+        if (strcmp(ph_json_text_or_empty(item, "state"), "held") == 0) {
+            continue;
+        }
         json_object_del(item, s.type->fields[s.part].name);
         json_object_del(item, "state");
         if (s.part == PH_RULE_VALUE) {

@@ -512,6 +512,7 @@ bool ph_rule_has_ended(const struct ph_rule_job *job, const struct ph_rule *rule
 struct row {
     const char *names[PH_RULE_PARTS];
     bool is_removed;
+    bool is_held;
     enum ph_rule_author author;
 };
 
@@ -530,7 +531,8 @@ json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *
     PH_LOCAL_HEAP PH_ARRAY(struct row) rows = {0};
     json_t *items = json_array();
     for (; rules != NULL; rules = rules->next) {
-        struct row row = {.author = rules->author};
+        struct row row = {.author = rules->author,
+                          .is_held = ph_rule_is_held(job->admin->accounts, type->kind, rules)};
         for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
             row.names[part] = text_of(job, ph_rule_name_of(job, ph_rule_term(rules, part)));
             row.is_removed |= ph_rule_is_removed(job, ph_rule_term(rules, part));
@@ -552,6 +554,8 @@ json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *
         }
         if (rows.items[i].is_removed || type->kind == PH_RULE_POSTER) {
             json_object_set_new(item, "state", json_string(rows.items[i].is_removed ? "removed" : "active"));
+        } else if (rows.items[i].is_held) {
+            json_object_set_new(item, "state", json_string("held"));
         }
         json_object_set_new(item, "author", json_string(ph_author_name(rows.items[i].author)));
         json_array_append_new(items, item);

@@ -153,7 +153,8 @@ static void restore_mapping(struct ph_restore *r, const struct ph_restore_party 
         ph_restore_report_skipped(r, where, what, reason);
         return;
     }
-    json_t *arguments = json_pack("{s:s, s:s, s:s}", "address", source->address, "target", to, "type", type);
+    json_t *arguments = json_pack("{s:s, s:s, s:s, s:b}", "address", source->address, "target", to, "type",
+                                  type, "restores", true);
     const struct ph_mapping stored = {ph_bytes_str(where), ph_json_bytes(mapping, "target"),
                                       PH_MAPPING_FORWARD};
     if (strcmp(type, "forward") == 0 && ph_forward_is_by_user(r->backup->accounts, &stored, &r->arena)) {

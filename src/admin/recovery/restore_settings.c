@@ -26,7 +26,7 @@ int ph_restore_auto_reply(struct ph_restore *r, const char *backup_user)
     const json_t *shown = json_array_get(items, 0);
     const char *text = ph_json_text(shown, "text");
     if (text != NULL || ph_json_text(shown, "html") != NULL || json_is_true(json_object_get(shown, "away"))) {
-        json_t *arguments = json_pack("{s:s}", "user", user);
+        json_t *arguments = json_pack("{s:s, s:b}", "user", user, "restores", true);
         for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
             json_t *value = json_object_get(shown, members[i]);
             if (!json_is_null(value)) {
@@ -175,8 +175,9 @@ static int restore_share(struct ph_restore *r, const char *backup_user, const js
     if (party.reason != NULL) {
         ph_restore_report_skipped(r, user, what, party.reason);
     } else {
-        json_t *arguments = json_pack("{s:s, s:s, s:s, s:O}", "user", user, "name", mailbox, "identifier",
-                                      party.address, "rights", json_object_get(share, "rights"));
+        json_t *arguments =
+            json_pack("{s:s, s:b, s:s, s:s, s:O}", "user", user, "restores", true, "name", mailbox,
+                      "identifier", party.address, "rights", json_object_get(share, "rights"));
         is_there =
             ph_restore_apply(r, "mailbox grant", &(struct ph_restore_change){user, what, arguments, {0}});
     }

@@ -20,7 +20,13 @@ int ph_account_senders(struct ph_account_call *call)
     json_t *rules = json_array();
     json_object_set_new(call->answer, "rules", rules);
     json_object_set_new(call->answer, "max", json_integer(RULES_MAX));
-    return list_rules(call, rules);
+    PH_TRY(list_rules(call, rules));
+    for (size_t i = json_array_size(rules); i-- > 0;) {
+        if (json_object_get(json_array_get(rules, i), "state") != NULL) { /* a lockdown holds it */
+            json_array_remove(rules, i);
+        }
+    }
+    return PH_OK;
 }
 
 /* Only an administrator can name a network. */

@@ -7,6 +7,7 @@ const SHOWN = 5;
 const LABELS = new Map(Object.entries({
   access_to: "Can open", app_passwords: "App passwords", certificate_login: "Client certificate", delegates: "Others sending as them",
   earlier_ids: "Earlier holders", forwarded_by: "Gets forwards of", forwards: "Forwards to", held_messages: "Queued messages to hold",
+  returned_messages: "Queued forwards to deliver to the user",
   holds: "Legal holds", id: "Account id", journal_of: "Gets the journal of", may_forward_to: "May forward to", oidc_subject: "OIDC subject",
   policy: "Policy settings", poster_of: "May post to", push: "Push subscriptions", redirects: "Scripts send to", send_as: "May send as",
   files_into: "Scripts file into", identities: "JMAP identities add", links: "Reset links", links_made: "Reset links made",

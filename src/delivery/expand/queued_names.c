@@ -5,6 +5,7 @@
 #include "account/directory/directory.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
+#include "account/epoch.h"
 #include "base/local.h"
 #include "delivery/delivery-private.h"
 #include "delivery/expand/holders.h"
@@ -27,6 +28,13 @@ bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message
 {
     *out_user = ph_queue_account_id(message);
     return survives(accounts, message, *out_user);
+}
+
+uint64_t ph_queued_missed_epoch(struct ph_accounts *accounts, const struct ph_queue_message *message)
+{
+    struct ph_id owner;
+    const uint64_t epoch = ph_epoch_of(ph_accounts_states(accounts), ph_queue_account_id(message));
+    return epoch > message->origin.epoch && ph_queued_owner(accounts, message, &owner) ? epoch : 0;
 }
 
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,

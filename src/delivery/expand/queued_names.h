@@ -16,6 +16,8 @@ bool ph_queued_user(struct ph_accounts *accounts, const struct ph_queue_message 
 /* The same for the account that owns MESSAGE. It is not set if a domain or the site owns it. */
 bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message *message,
                      struct ph_id *out_user);
+/* Returns the owner's epoch if they were locked down after MESSAGE was queued or released, and otherwise 0. Does not block. */
+uint64_t ph_queued_missed_epoch(struct ph_accounts *accounts, const struct ph_queue_message *message);
 
 /* Returns PH_EDENIED, with the reason, if the account that submitted MESSAGE has lost its access. May block on the directory. */
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,

@@ -29,6 +29,7 @@ struct ph_redirect {
     unsigned recipient_count;
     bool has_routed; /* some of them are local addresses with a route */
     bool is_edited;  /* the user's script has changed the header */
+    bool is_own;     /* it is not from an administrator's script */
 };
 
 struct ph_duplicate_key {

@@ -290,6 +290,7 @@ int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, const stru
     if (result == PH_OK && found.redirect->recipient_count > 0) {
         found.redirect->header = header;
         found.redirect->is_edited = is_edited;
+        found.redirect->is_own = !action->is_trusted;
         result = redirect_outside(delivery, index, found.redirect, found.counted, input);
     }
     if (result == PH_OK) {
@@ -404,7 +405,8 @@ int ph_redirect_enqueue(struct ph_delivery *delivery, const struct ph_delivery_t
                      .envelope_id = "",
                      .is_8bit = has_8bit_header || delivery->has_8bit_body,
                      .needs_utf8 = is_utf8 && has_8bit_header,
-                     .marks = redirect->has_routed ? PH_QUEUE_ROUTED : 0},
+                     .marks = (redirect->has_routed ? PH_QUEUE_ROUTED : 0U) |
+                              (redirect->is_own ? PH_QUEUE_REDIRECTED : 0U)},
         .content = &content,
         .list = redirect->recipients,
         .count = redirect->recipient_count,

@@ -160,7 +160,9 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
     for (const struct ph_access_match *match = delivery->matches; match != NULL; match = match->next) {
         const struct ph_rule rule =
             ph_rule_find(delivery->shared->options.accounts, PH_RULE_SENDER, match->subject, scope, &arena);
-        const struct ph_bytes value = rule.author <= last_author ? rule.value : PH_BYTES("");
+        const bool counts = rule.author <= last_author &&
+                            !ph_rule_is_held(delivery->shared->options.accounts, PH_RULE_SENDER, &rule);
+        const struct ph_bytes value = counts ? rule.value : PH_BYTES("");
         const struct decision one = {match, scope, ph_bytes_eq(value, PH_BYTES("block")),
                                      ph_bytes_eq(value, PH_BYTES(PH_SENDER_NOT_SPAM))};
         if (value.len > 0 && (one.blocks || is_verified[match->identity]) &&

@@ -7,9 +7,11 @@
 #include <stdio.h>
 
 #include "account/address.h"
+#include "account/epoch.h"
 #include "base/local.h"
 #include "base/utf8.h"
 #include "delivery/expand/holders.h"
+#include "delivery/filing/filing.h"
 #include "delivery/notice/notice.h"
 #include "delivery/outgoing/owner.h"
 #include "delivery/policy/rules.h"
@@ -92,6 +94,32 @@ static void find_holders(struct ph_delivery *delivery, struct ph_queue_message *
     }
 }
 
+static bool has_own_copy(const struct ph_delivery_target *target)
+{
+    for (const struct ph_filed_copy *copy = target->filing == NULL ? NULL : target->filing->copies;
+         copy != NULL; copy = copy->next) {
+        if (!ph_id_is_set(copy->owner)) {
+            return true;
+        }
+    }
+    return target->filing == NULL;
+}
+
+/* Records what is needed after a lockdown of the owner. */
+static void describe_owner(const struct ph_delivery *delivery, struct ph_queue_message *message)
+{
+    const struct ph_id owner = ph_queue_account_id(message);
+    const unsigned count = ph_queue_is_passed_on(message) ? delivery->targets.count : 0;
+    message->origin.epoch = ph_epoch_of(ph_accounts_states(delivery->shared->options.accounts), owner);
+    for (unsigned i = 0; i < count; i++) {
+        const struct ph_delivery_target *target = &delivery->targets.list[i];
+        if (ph_id_eq(target->target.user, owner) && !ph_delivery_target_is_out(target) &&
+            has_own_copy(target)) {
+            message->marks |= PH_QUEUE_KEPT;
+        }
+    }
+}
+
 static void note_hold(struct ph_delivery *delivery, const struct ph_queue_message *message)
 {
     struct ph_held_message held = {*message, delivery->outgoing.held};
@@ -130,6 +158,7 @@ int ph_enqueue_message(struct ph_delivery *delivery, struct ph_queue_message *me
     struct ph_queue *queue = delivery->shared->options.sending.queue;
     const struct ph_uuid *id = ph_arena_copy(&delivery->arena, &message->id, sizeof message->id);
     describe_origin(delivery, message);
+    describe_owner(delivery, message);
     find_holders(delivery, message);
     const char *reason = message->is_held ? hold_reason(delivery, message) : NULL;
     if (message->is_held && message->hold != PH_HOLD_ACCOUNT) {

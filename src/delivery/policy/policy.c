@@ -135,7 +135,7 @@ int ph_policy_check_grant(struct ph_accounts *accounts, const struct ph_rule *gr
                           struct ph_arena *arena, struct ph_error *err)
 {
     const struct ph_bytes address = ph_term_name(accounts, grant->subject, arena);
-    if (address.len == 0) {
+    if (address.len == 0 || ph_rule_is_held(accounts, PH_RULE_SEND_AS, grant)) {
         return PH_ENOTFOUND;
     }
     if (ph_domain_setting_is_used(accounts, PH_DOMAIN_ISOLATION)) {

@@ -24,7 +24,7 @@
  *     PH_RULE_DESTINATION DOMAIN or PH_RULE_SITE      empty                              PH_DESTINATION_PAUSE or _SOFT_BOUNCE
  *
  * A next hop is "smtp:HOST:PORT", "lmtp:HOST:PORT", "lmtp:unix:PATH", or "default" for outbound.routes and the MX records.
- * Results are in ARENA or borrowed from the arguments. Threads: any. Only ph_rule_set and ph_term_has_user block.
+ * Results are in ARENA or borrowed from the arguments. Threads: any. Only ph_rule_set, ph_rule_make and ph_term_has_user block.
  */
 #ifndef PH_DELIVERY_POLICY_RULES_H
 #define PH_DELIVERY_POLICY_RULES_H
@@ -63,6 +63,13 @@ struct ph_rule ph_rule_find(struct ph_accounts *accounts, enum ph_account_state 
 /* Stores RULE with its author. An empty value removes it. */
 int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                 struct ph_error *err) PH_MUST_USE;
+/* The same for a rule that somebody makes now, unlike a restored one. It is approved first. */
+int ph_rule_make(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
+                 struct ph_error *err) PH_MUST_USE;
+/* A lockdown holds the grants and deputations that the user has got, and the sender rules that they made (account/epoch.h). */
+bool ph_rule_is_held(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule);
+/* Returns the item of its approval: the name of its state, a tab and its value. */
+struct ph_bytes ph_rule_item(const struct ph_rule *rule, struct ph_arena *arena);
 /* Returns the ACCOUNT, HOLDER, DOMAIN or PH_RULE_SITE that owns RULE, as account/records.def says. */
 struct ph_bytes ph_rule_owner(enum ph_account_state kind, const struct ph_rule *rule);
 

@@ -6,14 +6,17 @@
 #include <xxhash.h>
 
 #include "account/deputies.h"
+#include "account/epoch.h"
 #include "account/user_name.h"
 #include "base/array.h"
+#include "base/local.h"
 #include "delivery/intake/sender.h"
 #include "delivery/policy/policy.h"
 #include "jmap/core/refusal.h"
 #include "jmap/core/set.h"
 #include "jmap/methods.h"
 #include "mailbox/tree/metadata.h"
+#include "mailbox/user/identity_item.h"
 
 #define OWN "self"
 #define GRANTED "granted-" /* followed by a hash of the rule's subject, which a rename does not change */
@@ -211,6 +214,11 @@ static void take_entry(struct ph_jmap_call *call, const struct ph_metadata_entry
     json_t *identity = is_provided(id) ? json_deep_copy(find(all, id, &index)) : fresh(id, json_string(""));
     json_t *given = json_loadb((const char *)entry->value.ptr, entry->value.len, 0, NULL);
     struct ph_jmap_refusal refusal = {0};
+    if (!ph_epoch_allows(ph_accounts_states(call->request->jmap->accounts), call->request->access.user,
+                         PH_RECORD_IDENTITIES, ph_identity_item(entry, &call->arena))) {
+        json_object_del(given, "bcc");
+        json_object_del(given, "replyTo");
+    }
     put_given(identity, given, !is_provided(id), &refusal);
     if (identity != NULL && json_is_object(given) && refusal.type == NULL && email_of(identity)[0] != '\0') {
         (void)(is_provided(id) ? json_array_set(all, index, identity) : json_array_append(all, identity));
@@ -270,6 +278,28 @@ static int read_all(struct ph_jmap_call *call, json_t **out_all)
     return read_identities(call, true, out_all);
 }
 
+/* Approves ENTRY in the place of the stored one. */
+static int approve(struct ph_jmap_call *call, const struct ph_metadata_entry *entry)
+{
+    struct ph_account_states *states = ph_accounts_states(call->request->jmap->accounts);
+    const struct ph_id user = call->request->access.user;
+    struct ph_metadata_entry *old = NULL;
+    size_t count = 0;
+    if (ph_epoch_of(states, user) == 0) {
+        return PH_OK;
+    }
+    PH_TRY(ph_metadata_get(call->request->jmap->mailboxes, &call->request->access, NULL,
+                           &(struct ph_metadata_names){&entry->name, 1, 0}, &rules, &call->arena, &old,
+                           &count, call->err));
+    if (count > 0) {
+        PH_TRY(ph_epoch_withdraw(states, user, PH_RECORD_IDENTITIES, ph_identity_item(old, &call->arena),
+                                 call->err));
+    }
+    return entry->has_value ? ph_epoch_approve(states, user, PH_RECORD_IDENTITIES,
+                                               ph_identity_item(entry, &call->arena), call->err)
+                            : PH_OK;
+}
+
 /* IDENTITY NULL: it goes. */
 static int store(struct ph_jmap_call *call, const char *id, const json_t *identity)
 {
@@ -297,8 +327,10 @@ static int store(struct ph_jmap_call *call, const char *id, const json_t *identi
         .has_value = identity != NULL,
     };
     enum ph_metadata_refusal refusal;
-    int result = ph_metadata_set(call->request->jmap->mailboxes, &call->request->access, NULL, &entry, 1,
-                                 &rules, &refusal, call->err);
+    int result = approve(call, &entry);
+    result = result == PH_OK ? ph_metadata_set(call->request->jmap->mailboxes, &call->request->access, NULL,
+                                               &entry, 1, &rules, &refusal, call->err)
+                             : result;
     free(text);
     json_decref(kept);
     return result;

@@ -6,12 +6,14 @@
 #include "account/account_state.h"
 #include "account/deputies.h"
 #include "account/domain_settings.h"
+#include "account/epoch.h"
 #include "account/ids.h"
 #include "account/mapping/groups.h"
 #include "account/old_names.h"
 #include "account/records.h"
 #include "account/user_name.h"
 #include "account/withdrawn.h"
+#include "base/array.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/acl/group_rights.h"
@@ -118,6 +120,40 @@ static int resolve(struct ph_mailboxes *mailboxes, struct ph_bytes identifier, s
     return PH_OK;
 }
 
+/* ---- Approvals ---- */
+
+struct ph_bytes ph_acl_item(const struct ph_uuid *mailbox, struct ph_bytes stored, unsigned rights,
+                            struct ph_arena *arena)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    char letters[PH_RIGHTS_TEXT_MAX];
+    ph_uuid_format(mailbox, id);
+    ph_rights_format(rights, false, letters);
+    return ph_bytes_str(ph_arena_printf(arena, "%s %s %s", id, letters, ph_arena_strdup(arena, stored)));
+}
+
+bool ph_acl_is_held(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *mailbox,
+                    struct ph_bytes stored, unsigned rights)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    if (rights == 0 || is_negative(stored) || mailboxes->caps.acl_is_read_only ||
+        ph_epoch_of(states, owner) == 0) {
+        return false;
+    }
+    PH_LOCAL_ARENA(arena);
+    return !ph_epoch_allows(states, owner, PH_RECORD_SHARES, ph_acl_item(mailbox, stored, rights, &arena));
+}
+
+static int approve(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *mailbox,
+                   struct ph_bytes stored, unsigned rights, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    return ph_acl_is_held(mailboxes, owner, mailbox, stored, rights)
+               ? ph_epoch_approve(ph_mailboxes_account_states(mailboxes), owner, PH_RECORD_SHARES,
+                                  ph_acl_item(mailbox, stored, rights, &arena), err)
+               : PH_OK;
+}
+
 /* ---- Reading ---- */
 
 struct reading {
@@ -178,7 +214,8 @@ int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
         for (size_t i = 0; i < reading.count; i++) {
             struct ph_acl_entry entry = ph_acl_entry_of(mailboxes, reading.rows[i].identifier, arena);
             entry.rights = ph_rights_of_row(reading.rows[i].rights);
-            if (entry.rights != 0 && entry.identifier.len > 0 && !ph_bytes_eq(entry.stored, user.text)) {
+            if (entry.rights != 0 && entry.identifier.len > 0 && !ph_bytes_eq(entry.stored, user.text) &&
+                !ph_acl_is_held(mailboxes, user, &row.id, entry.stored, entry.rights)) {
                 entries[count++] = entry;
             }
         }
@@ -187,6 +224,46 @@ int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
         *out_count = count;
     }
     free(reading.rows);
+    return result;
+}
+
+struct owned {
+    struct ph_arena *arena;
+    PH_ARRAY(struct ph_mailbox) list;
+};
+
+static int add_owned(const struct ph_mailbox *mailbox, void *ctx)
+{
+    struct owned *owned = ctx;
+    ph_array_push(&owned->list, (struct ph_mailbox){.id = mailbox->id,
+                                                    .name = ph_arena_bytes(owned->arena, mailbox->name)});
+    return PH_OK;
+}
+
+int ph_acl_list_given(struct ph_mailboxes *mailboxes, struct ph_id user, ph_acl_each *each, void *ctx,
+                      struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct owned owned = {&arena};
+    struct reading reading = {.arena = &arena};
+    int result = ph_mailbox_list(mailboxes, &(struct ph_access){.is_administrator = true}, user, add_owned,
+                                 &owned, err);
+    for (size_t i = 0; result == PH_OK && i < owned.list.count; i++) {
+        struct ph_mailbox *mailbox = &owned.list.items[i];
+        mailbox->user = user;
+        reading.count = 0;
+        result = ph_store_acl_list(mailboxes->db, &mailbox->id, add_row, &reading, err);
+        for (size_t k = 0; result == PH_OK && k < reading.count; k++) {
+            struct ph_acl_entry entry = ph_acl_entry_of(mailboxes, reading.rows[k].identifier, &arena);
+            entry.rights = ph_rights_of_row(reading.rows[k].rights);
+            if (entry.identifier.len > 0 && !is_negative(entry.stored) &&
+                !ph_bytes_eq(entry.stored, user.text)) {
+                result = each(mailbox, &entry, ctx);
+            }
+        }
+    }
+    free(reading.rows);
+    ph_array_fini(&owned.list);
     return result;
 }
 
@@ -233,6 +310,8 @@ struct setting {
     struct ph_bytes identifier; /* as it is stored */
     enum ph_acl_how how;
     unsigned rights;
+    bool is_copy;       /* as in struct ph_access */
+    struct ph_id owner; /* not set for a negative entry that the server makes */
     bool may_be_coming; /* what is withdrawn: another datacenter may have given it */
 };
 
@@ -253,12 +332,17 @@ static int set_once(const struct setting *setting, struct ph_error *err)
             was = reading.rows[i].rights;
         }
     }
+    const struct ph_uuid *mailbox = &setting->row.id;
     unsigned had = ph_rights_of_row(was);
+    had = ph_acl_is_held(setting->mailboxes, setting->owner, mailbox, setting->identifier, had) ? 0 : had;
     unsigned rights = setting->how == PH_ACL_ADD      ? had | setting->rights
                       : setting->how == PH_ACL_REMOVE ? had & ~setting->rights
                                                       : setting->rights;
     if (result == PH_OK && !has_entry && rights != 0 && count >= PH_ACL_ENTRIES_MAX) {
         result = ph_fail(err, PH_ELIMIT, "a mailbox can have at most %d ACL entries", PH_ACL_ENTRIES_MAX);
+    }
+    if (result == PH_OK && (!setting->is_copy || (rights & ~had) == 0)) {
+        result = approve(setting->mailboxes, setting->owner, mailbox, setting->identifier, rights, err);
     }
     if (result == PH_OK && (has_entry || rights != 0 || setting->may_be_coming)) {
         struct ph_plan plan;
@@ -274,6 +358,11 @@ static int set_once(const struct setting *setting, struct ph_error *err)
         ph_account_announce_with(ph_mailboxes_account_states(setting->mailboxes), &plan,
                                  PH_ACCOUNT_RIGHTS_CHANGED, ph_bytes_str(id));
         result = ph_db_apply(db, &plan, err);
+    }
+    if (result == PH_OK && had != 0 && had != rights && !is_negative(setting->identifier)) {
+        result =
+            ph_epoch_withdraw(ph_mailboxes_account_states(setting->mailboxes), setting->owner,
+                              PH_RECORD_SHARES, ph_acl_item(mailbox, setting->identifier, had, &arena), err);
     }
     free(reading.rows);
     ph_arena_fini(&arena);
@@ -352,6 +441,8 @@ static int check_identifier(struct ph_mailboxes *mailboxes, const struct ph_acce
 static int begin_setting(struct setting *setting, const struct ph_access *access, struct ph_id user,
                          struct ph_bytes name, struct ph_arena *arena, struct ph_error *err)
 {
+    setting->owner = user;
+    setting->is_copy = access->is_copy;
     PH_TRY(find(setting->mailboxes, access, user, name, PH_RIGHT_ADMINISTER, arena, &setting->row, err));
     return setting->mailboxes->caps.acl_is_read_only
                ? ph_fail(err, PH_EINVALID, "in a keyspace shared with James, change rights through James")
@@ -429,7 +520,7 @@ bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_id
                                 NULL);
 }
 
-int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
+int ph_acl_inherit(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *parent,
                    const struct ph_uuid *mailbox, struct ph_error *err)
 {
     if (mailboxes->caps.acl_is_read_only) {
@@ -442,10 +533,15 @@ int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
     if (result == PH_OK && reading.count > 0) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
-        for (size_t i = 0; i < reading.count; i++) {
-            ph_store_acl_put(&plan, mailbox, &reading.rows[i], (struct ph_bytes){NULL, 0});
+        for (size_t i = 0; result == PH_OK && i < reading.count; i++) {
+            const struct ph_acl_row *row = &reading.rows[i];
+            const unsigned rights = ph_rights_of_row(row->rights);
+            if (!ph_acl_is_held(mailboxes, owner, parent, row->identifier, rights)) {
+                result = approve(mailboxes, owner, mailbox, row->identifier, rights, err);
+                ph_store_acl_put(&plan, mailbox, row, (struct ph_bytes){NULL, 0});
+            }
         }
-        result = ph_db_apply(mailboxes->db, &plan, err);
+        result = result == PH_OK && plan.count > 0 ? ph_db_apply(mailboxes->db, &plan, err) : result;
         ph_shares_forget(mailboxes);
     }
     free(reading.rows);
@@ -473,6 +569,33 @@ int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_ma
     }
     ph_arena_fini(&arena);
     return result;
+}
+
+/* ---- A lockdown ---- */
+
+struct stopping {
+    struct ph_mailboxes *mailboxes;
+    struct ph_error *err;
+};
+
+/* Sessions that have the mailbox selected are told in either case. */
+static int stop_entry(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx)
+{
+    const struct stopping *stopping = ctx;
+    struct ph_mailboxes *mailboxes = stopping->mailboxes;
+    if (mailboxes->caps.acl_is_read_only) {
+        const struct setting setting = {
+            mailboxes, {.id = mailbox->id}, entry->stored, PH_ACL_REPLACE, .owner = mailbox->user};
+        return set_entry(&setting, stopping->err);
+    }
+    tell(mailboxes, &mailbox->id);
+    announce(mailboxes, &mailbox->id, entry->stored);
+    return PH_OK;
+}
+
+int ph_acl_lock_down(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
+{
+    return ph_acl_list_given(mailboxes, user, stop_entry, &(struct stopping){mailboxes, err}, err);
 }
 
 /* ---- A user who goes ---- */

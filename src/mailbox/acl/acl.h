@@ -30,6 +30,19 @@ int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner_address,
 struct ph_acl_entry ph_acl_entry_of(const struct ph_mailboxes *mailboxes, struct ph_bytes stored,
                                     struct ph_arena *arena);
 
+/* Reports whether a lockdown of OWNER holds the entry (account/epoch.h). It then gives nothing, and is not listed. Does not block. */
+bool ph_acl_is_held(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *mailbox,
+                    struct ph_bytes stored, unsigned rights);
+/* Returns the item of the approval of an entry. */
+struct ph_bytes ph_acl_item(const struct ph_uuid *mailbox, struct ph_bytes stored, unsigned rights,
+                            struct ph_arena *arena);
+typedef int ph_acl_each(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx);
+/* Lists the entries of all mailboxes of USER that are not negative, also the held ones. */
+int ph_acl_list_given(struct ph_mailboxes *mailboxes, struct ph_id user, ph_acl_each *each, void *ctx,
+                      struct ph_error *err) PH_MUST_USE;
+/* James gives rights without asking for an approval, so beside it this removes those entries. Elsewhere the new epoch holds them. */
+int ph_acl_lock_down(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err) PH_MUST_USE;
+
 /* The list of USER's mailbox NAME, ARENA's; its first entry says what the owner has. */
 int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                struct ph_bytes name, struct ph_arena *arena, struct ph_acl_entry **out_entries,
@@ -51,8 +64,8 @@ int ph_acl_set_stored(struct ph_mailboxes *mailboxes, const struct ph_access *ac
 
 /* Reports whether USER's account was made by `shared-mailbox create`. Does not block. */
 bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_id user);
-/* MAILBOX, which is new, gets the list of PARENT; none where James has the lists. */
-int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
+/* MAILBOX, which is new, gets the list of PARENT, without what is held; none where James has the lists. */
+int ph_acl_inherit(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *parent,
                    const struct ph_uuid *mailbox, struct ph_error *err) PH_MUST_USE;
 /* Gives a mailbox that was just created again negative entries for its owner's deputies, because the deleted one may have had them. */
 int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,

@@ -17,6 +17,7 @@
 #include "base/hash_index.h"
 #include "base/mem.h"
 #include "base/problems.h"
+#include "mailbox/acl/acl.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/owner.h"
@@ -32,7 +33,9 @@ struct ph_shares {
     uint64_t settings_mark;   /* of the domains' isolation */
     uint64_t groups_mark;     /* 0: no group or deputy has rights */
     uint64_t groups_until_us; /* monotonic */
-    bool lacks_groups;        /* a membership could not be read */
+    uint64_t states_mark;
+    bool has_entries;  /* also held ones */
+    bool lacks_groups; /* a membership could not be read */
     struct ph_arena arena;
     struct ph_share *list; /* by owner and name */
     const struct ph_share **by_id;
@@ -111,15 +114,26 @@ static uint64_t settings_mark_of(const struct ph_mailboxes *mailboxes)
     return mailboxes->accounts == NULL ? 0 : ph_domain_settings_mark(mailboxes->accounts);
 }
 
+/* Returns a number that changes with every lockdown and approval. It is 0 on a site that has had none. */
+static uint64_t states_mark_of(struct ph_mailboxes *mailboxes)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    return states != NULL && ph_account_state_is_used(states, PH_ACCOUNT_EPOCH)
+               ? ph_account_states_mark(states) + 1
+               : 0;
+}
+
 static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t *out_generation)
 {
     struct ph_shares_cache *cache = mailboxes->shares;
     uint64_t now_us = mailboxes->caps.sees_all_changes ? 0 : ph_mono_us(mailboxes->clock);
     const uint64_t groups_mark = ph_memberships_mark(mailboxes);
+    const uint64_t states_mark = states_mark_of(mailboxes);
     pthread_mutex_lock(&cache->lock);
     const struct slot *slot = ph_cache_get(&cache->slots, ph_hash_bytes(user.text), has_user, &user, now_us);
     struct ph_shares *found = slot == NULL ? NULL : slot->shares;
     bool is_good = found != NULL && found->generation == cache->generation &&
+                   (!found->has_entries || found->states_mark == states_mark) &&
                    found->groups_mark == groups_mark && found->settings_mark == settings_mark_of(mailboxes) &&
                    (groups_mark == 0 || ph_mono_us(mailboxes->clock) < found->groups_until_us);
     if (is_good) {
@@ -306,7 +320,10 @@ static int add_entry(const struct ph_acl_row *row, void *ctx)
     const struct ph_acl_entry entry = {
         .stored = ph_arena_bytes(&reading->arena, without_group(reading, row->identifier)),
         .rights = ph_rights_of_row(row->rights)};
-    ph_array_push(&reading->entries, entry);
+    if (!ph_acl_is_held(reading->mailboxes, reading->row.user, &reading->row.id, row->identifier,
+                        entry.rights)) {
+        ph_array_push(&reading->entries, entry);
+    }
     return 0;
 }
 
@@ -443,6 +460,7 @@ static struct ph_shares_reading *new_member_reading(struct ph_mailboxes *mailbox
     struct ph_shares_reading *reading = new_reading(mailboxes, user, generation, out_reads);
     struct ph_shares *shares = reading->shares;
     shares->settings_mark = settings_mark_of(mailboxes);
+    shares->states_mark = states_mark_of(mailboxes);
     shares->groups_mark = ph_memberships_mark(mailboxes);
     if (shares->groups_mark != 0 && ph_id_is_set(user)) {
         reading->groups = ph_memberships_read(mailboxes, user, &reading->groups_arena);
@@ -462,6 +480,7 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
     result = result == PH_OK ? read_group_ids(reading, err) : result;
     result = result == PH_OK ? read_deputation_ids(reading, err) : result;
     if (result == PH_OK && reading->ids.count > 0) {
+        shares->has_entries = true;
         result = read_each(reading, err);
     }
     if (result != PH_OK) {

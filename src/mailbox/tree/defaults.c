@@ -301,7 +301,7 @@ static int share_created(struct account *account, struct ph_error *err)
     bool exists;
     PH_TRY(ph_mailbox_find(account->mailboxes, account->user, PH_BYTES("INBOX"), &inbox, &exists, err));
     for (size_t i = 0; i < account->created.count; i++) {
-        PH_TRY(ph_acl_inherit(account->mailboxes, &inbox.id, &account->created.items[i], err));
+        PH_TRY(ph_acl_inherit(account->mailboxes, account->user, &inbox.id, &account->created.items[i], err));
     }
     return PH_OK;
 }

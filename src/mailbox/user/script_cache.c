@@ -14,6 +14,7 @@ struct entry {
     char *user; /* the text of an id */
     char *name; /* NULL: no active script */
     uint64_t state;
+    uint64_t version;
 };
 
 struct ph_script_cache {
@@ -66,6 +67,7 @@ bool ph_script_cache_get(struct ph_script_cache *cache, struct ph_id user, uint6
     if (entry != NULL) {
         out_active->exists = entry->name != NULL;
         out_active->state = entry->state;
+        out_active->version = entry->version;
         out_active->name_len = entry->name != NULL ? strlen(entry->name) : 0;
         memcpy(out_active->name, entry->name != NULL ? entry->name : "", out_active->name_len);
     }
@@ -81,6 +83,7 @@ void ph_script_cache_put(struct ph_script_cache *cache, struct ph_id user, uint6
         .user = ph_bytes_dup(user.text),
         .name = active->exists ? ph_bytes_dup(ph_bytes_of(active->name, active->name_len)) : NULL,
         .state = active->state,
+        .version = active->version,
     };
     struct entry unused = entry;
     pthread_mutex_lock(&cache->lock);

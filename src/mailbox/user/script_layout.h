@@ -36,6 +36,8 @@ struct ph_script_layout {
     /* Reads the limit on the total size of the user's scripts. NULL: there is none. */
     int (*quota)(struct ph_script_catalog *catalog, uint64_t *out_bytes, struct ph_error *err);
 
+    /* Returns the version that put() gives TEXT. NULL beside James, which runs and activates scripts without an approval. */
+    uint64_t (*version_of)(struct ph_script_text text, struct ph_arena *arena);
     /* These add to the catalog's plan. put() replaces OLD_BYTES of content; SCRIPT's version is ignored. */
     void (*put)(struct ph_script_catalog *catalog, const struct ph_script_info *script,
                 struct ph_script_text text, uint64_t old_bytes);

@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "account/account_state.h"
+#include "account/epoch.h"
 #include "base/cache.h"
 #include "base/local.h"
 #include "base/mem.h"
@@ -134,12 +135,43 @@ static int read_list(struct ph_mailboxes *mailboxes, struct ph_id user, struct p
     return result;
 }
 
+struct ph_bytes ph_script_item(uint64_t version, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "%llu", (unsigned long long)version));
+}
+
+bool ph_script_is_held(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t version)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    if (mailboxes->scripts->layout->version_of == NULL || ph_epoch_of(states, user) == 0) {
+        return false;
+    }
+    PH_LOCAL_ARENA(arena);
+    return !ph_epoch_allows(states, user, PH_RECORD_SCRIPTS, ph_script_item(version, &arena));
+}
+
+/* Reads the list as clients see it. */
+static int read_shown(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_arena *arena,
+                      struct ph_script_list *out_list, struct ph_error *err)
+{
+    PH_TRY(read_list(mailboxes, user, arena, out_list, err));
+    for (size_t i = 0; i < out_list->count; i++) {
+        struct ph_script_info *script = &out_list->items[i];
+        if (script->is_active && ph_script_is_held(mailboxes, user, script->version)) {
+            script->is_active = false;
+            script->is_held = true;
+            out_list->state = state_of(out_list);
+        }
+    }
+    return PH_OK;
+}
+
 int ph_scripts_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_arena *arena, struct ph_script_list *out_list, struct ph_error *err)
 {
     *out_list = (struct ph_script_list){0};
     PH_TRY(ph_rights_check_owner(access, user, err));
-    return read_list(mailboxes, user, arena, out_list, err);
+    return read_shown(mailboxes, user, arena, out_list, err);
 }
 
 static int fail_not_found(struct ph_bytes name, struct ph_error *err)
@@ -183,14 +215,15 @@ int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *acces
                                           err);
 }
 
-int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_active_script *out_active,
-                      struct ph_error *err)
+static int find_active(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_active_script *out_active,
+                       struct ph_error *err)
 {
     struct ph_scripts *scripts = mailboxes->scripts;
     const uint64_t now_us = ph_mono_us(mailboxes->clock);
     uint64_t generation = 0;
     out_active->exists = false;
     out_active->state = 0;
+    out_active->version = 0;
     out_active->name_len = 0;
     if (!is_in_use(mailboxes, scripts, now_us) ||
         ph_script_cache_get(scripts->cache, user, now_us, out_active, &generation)) {
@@ -204,6 +237,7 @@ int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_id user, struct 
     if (active != NULL && ph_script_name_check(active->name, NULL) == PH_OK) {
         out_active->exists = true;
         out_active->state = list.state;
+        out_active->version = active->version;
         out_active->name_len = active->name.len;
         memcpy(out_active->name, active->name.ptr, active->name.len);
     }
@@ -213,6 +247,16 @@ int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_id user, struct 
     return result;
 }
 
+int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_active_script *out_active,
+                      struct ph_error *err)
+{
+    PH_TRY(find_active(mailboxes, user, out_active, err));
+    if (out_active->exists && ph_script_is_held(mailboxes, user, out_active->version)) {
+        *out_active = (struct ph_active_script){0};
+    }
+    return PH_OK;
+}
+
 /* ---- Changing ---- */
 
 struct change {
@@ -220,7 +264,26 @@ struct change {
     struct ph_script_catalog catalog;
     struct ph_script_list list;
     pthread_mutex_t *lock;
+    const struct ph_script_info *replaced; /* the active script, if its approval ends with this change */
 };
+
+static bool is_running(const struct change *change, const struct ph_script_info *script)
+{
+    return script != NULL && script->is_active &&
+           !ph_script_is_held(change->catalog.mailboxes, change->catalog.user, script->version);
+}
+
+/* Approves VERSION in the place of the active script. */
+static int approve(struct change *change, uint64_t version, struct ph_error *err)
+{
+    const struct ph_script_catalog *catalog = &change->catalog;
+    const struct ph_script_info *active = ph_script_list_active(&change->list);
+    change->replaced = active != NULL && active->version != version ? active : NULL;
+    return ph_script_is_held(catalog->mailboxes, catalog->user, version)
+               ? ph_epoch_approve(ph_mailboxes_account_states(catalog->mailboxes), catalog->user,
+                                  PH_RECORD_SCRIPTS, ph_script_item(version, catalog->arena), err)
+               : PH_OK;
+}
 
 /* Locks and reads USER's scripts. ACCESS is NULL for the server itself. end_change must follow, also after a failure. */
 static int begin_change(struct change *change, struct ph_mailboxes *mailboxes, const struct ph_access *access,
@@ -248,6 +311,11 @@ static int end_change(struct change *change, int result, struct ph_error *err)
                                  PH_ACCOUNT_SCRIPTS_CHANGED, catalog->user.text);
         result = ph_db_apply(catalog->mailboxes->db, &catalog->plan, err);
         ph_script_cache_invalidate(scripts->cache, catalog->user); /* a failed plan may have applied too */
+    }
+    if (result == PH_OK && change->replaced != NULL) {
+        result = ph_epoch_withdraw(ph_mailboxes_account_states(catalog->mailboxes), catalog->user,
+                                   PH_RECORD_SCRIPTS,
+                                   ph_script_item(change->replaced->version, &change->arena), err);
     }
     pthread_mutex_unlock(change->lock);
     ph_array_fini(&catalog->scripts);
@@ -301,7 +369,7 @@ static int read_info(struct ph_mailboxes *mailboxes, struct ph_id user, struct p
 {
     PH_LOCAL_ARENA(arena);
     struct ph_script_list list;
-    const int result = read_list(mailboxes, user, &arena, &list, err);
+    const int result = read_shown(mailboxes, user, &arena, &list, err);
     const struct ph_script_info *script = ph_script_list_find(&list, name);
     if (script != NULL) {
         *out_info = *script;
@@ -334,6 +402,12 @@ int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *acces
         if (old == NULL && ph_bytes_eq(change.catalog.active, name)) {
             change.catalog.layout->activate(&change.catalog, NULL, NULL);
         }
+        if (is_running(&change, old) && !access->is_copy && change.catalog.layout->version_of != NULL) {
+            result = approve(&change,
+                             change.catalog.layout->version_of((struct ph_script_text){content, references},
+                                                               &change.arena),
+                             err);
+        }
     }
     result = end_change(&change, result, err);
     return result == PH_OK && out_info != NULL ? read_info(mailboxes, user, name, out_info, err) : result;
@@ -347,6 +421,11 @@ int ph_scripts_activate(struct ph_mailboxes *mailboxes, const struct ph_access *
     const struct ph_script_info *script = name.len > 0 ? ph_script_list_find(&change.list, name) : NULL;
     if (result == PH_OK && name.len > 0 && script == NULL) {
         result = fail_not_found(name, err);
+    }
+    if (result == PH_OK && script == NULL) {
+        change.replaced = ph_script_list_active(&change.list);
+    } else if (result == PH_OK && !access->is_copy) {
+        result = approve(&change, script->version, err);
     }
     /* Another datacenter may have activated a script that has not arrived. */
     if (result == PH_OK && (change.list.count > 0 || ph_db_may_lag(mailboxes->db))) {
@@ -394,9 +473,12 @@ int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     const struct ph_script_info *script = ph_script_list_find(&change.list, name);
     if (result == PH_OK && script == NULL) {
         result = fail_not_found(name, err);
-    } else if (result == PH_OK && script->is_active) {
+    } else if (result == PH_OK && is_running(&change, script)) {
         result = ph_fail(err, PH_ECONFLICT, "the script is active; deactivate it first");
     } else if (result == PH_OK) {
+        if (script->is_active) {
+            change.catalog.layout->activate(&change.catalog, script, NULL);
+        }
         change.catalog.layout->remove(&change.catalog, script);
     }
     return end_change(&change, result, err);

@@ -35,6 +35,7 @@ struct ph_script_info {
     uint64_t version; /* changes with the content and the references */
     uint64_t size_bytes;
     bool is_active;
+    bool is_held;       /* it would be active, but for a lockdown (account/epoch.h) */
     uint64_t stored_us; /* when its content was last stored; if that is not recorded, when it was created */
 };
 
@@ -52,6 +53,11 @@ const struct ph_script_info *ph_script_list_find(const struct ph_script_list *li
 const struct ph_script_info *ph_script_list_find_id(const struct ph_script_list *list,
                                                     const struct ph_uuid *id);
 const struct ph_script_info *ph_script_list_active(const struct ph_script_list *list);
+
+/* An activation approves the script's version, and with it what that includes. */
+struct ph_bytes ph_script_item(uint64_t version, struct ph_arena *arena);
+/* Reports whether that version would be held if it were active. Does not block. */
+bool ph_script_is_held(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t version);
 
 /* Reads the content of the script NAME. PH_ENOTFOUND. */
 int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
@@ -97,6 +103,7 @@ struct ph_active_script {
     bool exists;
     uint64_t
         state; /* as in struct ph_script_list, so it also changes with a script that the active one includes */
+    uint64_t version;
     size_t name_len;
     uint8_t name[PH_SCRIPT_NAME_MAX];
 };

@@ -121,13 +121,23 @@ static struct ph_bytes value_of(struct ph_script_text text, struct ph_arena *are
     return ph_arena_bytes(arena, ph_buf_view(&value));
 }
 
+static uint64_t hash_of(struct ph_bytes value)
+{
+    return XXH3_64bits(value.len > 0 ? value.ptr : (const void *)"", value.len);
+}
+
+static uint64_t version_of(struct ph_script_text text, struct ph_arena *arena)
+{
+    return hash_of(value_of(text, arena));
+}
+
 static void put(struct ph_script_catalog *catalog, const struct ph_script_info *script,
                 struct ph_script_text text, uint64_t old_bytes)
 {
     (void)old_bytes;
     char id[PH_UUID_TEXT_LEN + 1];
     const struct ph_bytes value = value_of(text, catalog->arena);
-    const unsigned long long version = XXH3_64bits(value.len > 0 ? value.ptr : (const void *)"", value.len);
+    const unsigned long long version = hash_of(value);
     ph_uuid_format(&script->id, id);
     /* In an earlier stage, so that no script exists without the flag. */
     ph_record_write(&catalog->plan, PH_STAGE_CONTENT, PH_RECORD_SCRIPTS_IN_USE, PH_NO_ID, PH_BYTES(""),
@@ -165,6 +175,7 @@ const struct ph_script_layout ph_script_layout_annotations = {
     .is_in_use = is_in_use,
     .read = read_index,
     .get = get,
+    .version_of = version_of,
     .put = put,
     .remove = remove_script,
     .activate = activate,

@@ -15,8 +15,10 @@
 #include <stdlib.h>
 
 #include "account/account_state.h"
+#include "account/epoch.h"
 #include "account/records.h"
 #include "base/future.h"
+#include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/james_vacation.h"
@@ -121,12 +123,47 @@ static int read_settings(struct ph_mailboxes *mailboxes, struct ph_id user, stru
                : ph_vacation_read_records(mailboxes->db, user, arena, out_vacation, err);
 }
 
+struct ph_bytes ph_vacation_item(const struct ph_vacation *vacation, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(
+        arena, "%lld %lld %zu %s\n%s%s", (long long)vacation->from_ms, (long long)vacation->to_ms,
+        vacation->text.len, ph_arena_strdup(arena, vacation->subject), ph_arena_strdup(arena, vacation->text),
+        ph_arena_strdup(arena, vacation->html)));
+}
+
+/* James replies without asking for an approval, so beside it a lockdown only turns the reply off. */
+static bool needs_approval(struct ph_mailboxes *mailboxes, struct ph_id user)
+{
+    return !uses_james(mailboxes) && ph_epoch_of(ph_mailboxes_account_states(mailboxes), user) != 0;
+}
+
 int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                     struct ph_arena *arena, struct ph_vacation *out_vacation, struct ph_error *err)
 {
     *out_vacation = (struct ph_vacation){0};
-    int result = ph_rights_check_owner(access, user, err);
-    return result == PH_OK ? read_settings(mailboxes, user, arena, out_vacation, err) : result;
+    PH_TRY(ph_rights_check_owner(access, user, err));
+    PH_TRY(read_settings(mailboxes, user, arena, out_vacation, err));
+    if (out_vacation->is_enabled && needs_approval(mailboxes, user) &&
+        !ph_epoch_allows(ph_mailboxes_account_states(mailboxes), user, PH_RECORD_VACATION,
+                         ph_vacation_item(out_vacation, arena))) {
+        out_vacation->is_enabled = false;
+        out_vacation->is_held = true;
+    }
+    return PH_OK;
+}
+
+/* Approves VACATION in the place of the stored reply. */
+static int approve(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_vacation *vacation,
+                   struct ph_error *err)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    PH_LOCAL_ARENA(arena);
+    struct ph_vacation old;
+    PH_TRY(read_settings(mailboxes, user, &arena, &old, err));
+    PH_TRY(ph_epoch_withdraw(states, user, PH_RECORD_VACATION, ph_vacation_item(&old, &arena), err));
+    return vacation->is_enabled
+               ? ph_epoch_approve(states, user, PH_RECORD_VACATION, ph_vacation_item(vacation, &arena), err)
+               : PH_OK;
 }
 
 static void put(struct ph_plan *plan, struct ph_id user, const char *key, struct ph_bytes value,
@@ -216,6 +253,8 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     if (uses_james(mailboxes)) {
         return set_in_james(mailboxes, user, vacation, err);
     }
+    PH_TRY(needs_approval(mailboxes, user) && !access->is_copy ? approve(mailboxes, user, vacation, err)
+                                                               : PH_OK);
     struct ph_arena arena;
     struct ph_plan plan;
     ph_arena_init(&arena, 0);

@@ -26,7 +26,11 @@ struct ph_vacation {
     struct ph_bytes subject;
     struct ph_bytes text;
     struct ph_bytes html;
+    bool is_held; /* on reading: it would be enabled, but for a lockdown (account/epoch.h) */
 };
+
+/* Returns the item of its approval. */
+struct ph_bytes ph_vacation_item(const struct ph_vacation *vacation, struct ph_arena *arena);
 
 /* In ARENA. PH_EDENIED. */
 int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
@@ -39,7 +43,7 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 
 /* ---- For deliveries ---- */
 
-/* Whether USER is away now. */
+/* Whether USER is away now, also if the reply is held. */
 bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_id user);
 
 /* A reply by the user's vacation settings, or by a Sieve vacation action. */

@@ -63,7 +63,7 @@ static int convert_vacation(struct annotations *a, struct ph_id user, struct ph_
     put_text(out, &own, "/subject", vacation.subject);
     put_text(out, &own, "/text", vacation.text);
     put_text(out, &own, "/html", vacation.html);
-    if (vacation.is_enabled) {
+    if (vacation.is_enabled || vacation.is_held) {
         put_text(out, &own, "/enabled", PH_BYTES("1"));
         put_text(out, &all, ph_arena_printf(arena, "/%.*s", (int)user.text.len, (const char *)user.text.ptr),
                  ph_bytes_str(ph_arena_printf(arena, "%lld %lld", (long long)vacation.from_ms,

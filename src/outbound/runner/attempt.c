@@ -7,6 +7,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/trusted_date.h"
+#include "delivery/expand/queued_names.h"
 #include "delivery/outgoing/sending.h"
 #include "delivery/policy/policy.h"
 #include "delivery/resume.h"
@@ -194,10 +195,13 @@ void ph_attempt_begin(struct ph_runner *runner, struct ph_queue_item *item)
         attempt->recipients[i].was_refused = message->recipients[i].result.reply[0] == '5';
     }
     attempt->job.run = ph_attempt_deliver_local;
-    if (!ph_delivery_needs_resuming(message) || !ph_runner_submit(runner, &attempt->job, attempt->is_fresh)) {
+    const bool is_stopped = ph_queued_missed_epoch(runner->options.accounts, message) != 0;
+    if ((!is_stopped && !ph_delivery_needs_resuming(message)) ||
+        !ph_runner_submit(runner, &attempt->job, attempt->is_fresh)) {
         size_t count;
         PH_LOCAL_HEAP unsigned *pending = ph_attempt_list_pending(attempt, &count);
-        ph_attempt_route(attempt, pending, count);
+        attempt->is_skipped = is_stopped;
+        ph_attempt_route(attempt, pending, is_stopped ? 0 : count);
     }
 }
 

@@ -66,13 +66,36 @@ static bool hold_if_refused(struct ph_attempt *attempt)
     return true;
 }
 
+/* Mail from before a lockdown is held. What the user was passing on goes to them instead. */
+static bool stop_if_locked_down(struct ph_attempt *attempt)
+{
+    const struct ph_runner_options *options = &attempt->runner->options;
+    const struct ph_queue_message *message = attempt->message;
+    struct ph_error err = {0};
+    if (ph_queued_missed_epoch(options->accounts, message) == 0) {
+        return false;
+    }
+    if (ph_queue_may_send(options->queue, attempt->item)) {
+        int result = ph_queue_is_passed_on(message) ? ph_delivery_return(options->deliveries, message, &err)
+                                                    : PH_ECONFLICT;
+        if (result == PH_ECONFLICT) {
+            result = ph_queue_act(options->queue, &message->id, PH_QUEUE_HOLD_ACCOUNT_DELEGATED, &err);
+        }
+        if (result != PH_OK) {
+            ph_report_error(attempt, "scheduled-mail-held", &err);
+        }
+    }
+    skip(attempt);
+    return true;
+}
+
 void ph_attempt_deliver_local(struct ph_job *job)
 {
     struct ph_attempt *attempt = PH_OWNER(job, struct ph_attempt, job);
     struct ph_runner *runner = attempt->runner;
     size_t count;
     PH_LOCAL_HEAP unsigned *pending = ph_attempt_list_pending(attempt, &count);
-    count = runner->is_ended || hold_if_refused(attempt) ? 0 : count;
+    count = runner->is_ended || stop_if_locked_down(attempt) || hold_if_refused(attempt) ? 0 : count;
     if (count > 0 && ph_delivery_needs_resuming(attempt->message)) {
         count = resume(attempt, pending, count);
     }

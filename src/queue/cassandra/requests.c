@@ -16,7 +16,8 @@ enum {
     REQUEST_SECONDS = 15, /* the TTL of PH_STMT_LANE_REQUEST_PUT */
 };
 
-/* `messages` has the ids, or one id and its pattern. `results` has a byte for each message: its negated error class. */
+/* `messages` has the ids, or one id and its pattern, or the ids and 8 bytes of an epoch, little-endian.
+ * `results` has a byte for each message: its negated error class. */
 enum { COLUMN_ID, COLUMN_MESSAGES, COLUMN_ACTION, COLUMN_RESULTS, COLUMN_REASON };
 
 static int list_after(struct ph_db *db, const struct ph_uuid *lane, const struct ph_uuid *after,
@@ -43,6 +44,9 @@ int ph_lane_request_post(struct ph_lane_journal *journal, struct ph_lane_request
     PH_LOCAL_BUF(messages, SIZE_MAX);
     ph_buf_bytes(&messages, ph_bytes_of(request->messages, request->count * sizeof request->messages[0]));
     ph_buf_bytes(&messages, request->change.pattern);
+    for (unsigned i = 0; request->change.epoch != 0 && i < sizeof request->change.epoch; i++) {
+        ph_buf_byte(&messages, (uint8_t)(request->change.epoch >> (8 * i)));
+    }
     const int result = ph_lane_write(journal->db, err, PH_STMT_LANE_REQUEST_PUT, ph_uuid_value(&partition),
                                      ph_uuid_value(&request->id), ph_blob(ph_buf_view(&messages)),
                                      ph_i64(request->change.action));
@@ -122,13 +126,21 @@ static bool read_request(const struct ph_rows *rows, struct ph_lane_request *req
         messages.len < sizeof request->messages[0] || action < 0 || action >= PH_QUEUE_ACTION_COUNT) {
         return false;
     }
-    const size_t len = action == PH_QUEUE_DELETE_RECIPIENTS ? sizeof request->messages[0] : messages.len;
+    const size_t len = action == PH_QUEUE_DELETE_RECIPIENTS
+                           ? sizeof request->messages[0]
+                           : messages.len - messages.len % sizeof request->messages[0];
     if (len > sizeof request->messages) {
         return false;
     }
     memcpy(request->messages, messages.ptr, len);
     request->count = len / sizeof request->messages[0];
     request->change = (struct ph_queue_change){(enum ph_queue_action)action, ph_bytes_from(messages, len)};
+    if (action == PH_QUEUE_RELEASE && messages.len - len == sizeof request->change.epoch) {
+        request->change.pattern = PH_BYTES("");
+        for (unsigned i = 0; i < sizeof request->change.epoch; i++) {
+            request->change.epoch |= (uint64_t)messages.ptr[len + i] << (8 * i);
+        }
+    }
     return true;
 }
 

@@ -221,6 +221,7 @@ int ph_op_alias_add(struct ph_operation *op)
     result = result == PH_OK ? ph_op_journal_check_caller(op, mapping.source) : result;
     result = result == PH_OK ? check_leaver(op, &mapping) : result;
     result = result == PH_OK ? check_target(op, &mapping) : result;
+    mapping.is_copy = ph_op_flag(op, "restores");
     result = result == PH_OK ? ph_mapping_add(op->admin->accounts, &mapping, op->err) : result;
     if (result == PH_OK) {
         ph_op_warn_of_isolated_alias(op, &mapping);

@@ -182,7 +182,7 @@ int ph_op_shared_mailbox_create(struct ph_operation *op)
         .subject = ph_term_account(user, &op->arena), .key = grantee.term, .value = PH_BYTES(PH_RULE_YES)};
     const struct ph_rule_job job = {op->admin, &op->arena, op->err};
     PH_TRY(ph_rule_claim(&job, ph_rule_type_of(PH_RULE_SEND_AS), &rule, ph_op_author(op->request)));
-    return ph_rule_set(accounts, PH_RULE_SEND_AS, &rule, op->err);
+    return ph_rule_make(accounts, PH_RULE_SEND_AS, &rule, op->err);
 }
 
 int ph_op_shared_mailbox_revoke(struct ph_operation *op)

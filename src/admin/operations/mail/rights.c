@@ -58,7 +58,8 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
                          (int)(letters.len > 60 ? 60 : letters.len), (const char *)letters.ptr);
     }
     PH_TRY(result);
-    PH_TRY(ph_acl_set(op->admin->mailboxes, &administrator, user, name, identifier, how, rights, op->err));
+    const struct ph_access access = ph_op_access(op);
+    PH_TRY(ph_acl_set(op->admin->mailboxes, &access, user, name, identifier, how, rights, op->err));
     const bool is_group = ph_acl_is_group(identifier, &identifier);
     if (how != PH_ACL_REMOVE || ph_bytes_starts(identifier, PH_BYTES("-")) ||
         ph_user_canonical(op->admin->accounts, identifier, &op->arena, &identifier, NULL) != PH_OK) {

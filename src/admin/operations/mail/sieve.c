@@ -150,9 +150,10 @@ int ph_op_script_load(struct ph_operation *op, struct ph_id user, struct ph_op_s
 
 /* Without REFERENCES, the script means the present holders of its addresses. */
 static int store(struct ph_operation *op, struct ph_id user, struct ph_bytes name, struct ph_bytes text,
-                 struct ph_bytes references, bool activates)
+                 struct ph_bytes references, bool activates, bool is_copy)
 {
-    const struct ph_access access = ph_op_access(op);
+    struct ph_access access = ph_op_access(op);
+    access.is_copy = is_copy;
     struct ph_script_info info = {.name = name, .size_bytes = text.len};
     int result = PH_OK;
     if (!has_flag(op, "dry-run")) {
@@ -163,7 +164,7 @@ static int store(struct ph_operation *op, struct ph_id user, struct ph_bytes nam
             result = ph_scripts_activate(op->admin->mailboxes, &access, user, name, op->err);
         }
     }
-    info.is_active |= activates;
+    info.is_active |= activates && (!is_copy || !ph_script_is_held(op->admin->mailboxes, user, info.version));
     json_object_update_new(op->result, describe(&info));
     return result;
 }
@@ -189,7 +190,7 @@ int ph_op_sieve_put(struct ph_operation *op)
     struct ph_bytes text = {0};
     PH_TRY(take_script(op, &user, &name, &text));
     PH_TRY(check_encoding(op, name, text));
-    return store(op, user, name, text, PH_BYTES(""), has_flag(op, "activate"));
+    return store(op, user, name, text, PH_BYTES(""), has_flag(op, "activate"), false);
 }
 
 /* Tests whether USER has left or is locked down. The old server may still have a script that those commands deactivated. */
@@ -234,8 +235,8 @@ int ph_op_import_script(struct ph_operation *op)
     struct ph_bytes references;
     PH_TRY(ph_op_text_or(op, "references", PH_BYTES(""), &references));
     return store(op, user, name, text, references,
-                 has_flag(op, "activate") && !is_frozen &&
-                     (replaces || ph_script_list_active(&list) == NULL));
+                 has_flag(op, "activate") && !is_frozen && (replaces || ph_script_list_active(&list) == NULL),
+                 true);
 }
 
 int ph_op_sieve_get(struct ph_operation *op)

@@ -109,7 +109,7 @@ int ph_op_vacation_end(struct ph_operation *op)
     struct ph_vacation vacation;
     struct ph_id user;
     int result = read_vacation(op, &user, &vacation);
-    if (result == PH_OK && vacation.is_enabled) {
+    if (result == PH_OK && (vacation.is_enabled || vacation.is_held)) {
         vacation.is_enabled = false;
         result = ph_vacation_set(op->admin->mailboxes, &access, user, &vacation, op->err);
     }

@@ -326,7 +326,7 @@ static int store_selected(struct request *request, bool is_removal)
 {
     for (struct ph_rule *rule = request->rules; rule != NULL; rule = rule->next) {
         rule->value = is_removal ? PH_BYTES("") : rule->value;
-        PH_TRY(ph_rule_set(request->job.admin->accounts, request->type->kind, rule, request->job.err));
+        PH_TRY(ph_rule_make(request->job.admin->accounts, request->type->kind, rule, request->job.err));
     }
     return PH_OK;
 }

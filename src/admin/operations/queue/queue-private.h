@@ -36,7 +36,8 @@ const char *ph_op_queue_refusal(struct ph_operation *op, const struct ph_op_queu
 /* Returns "held", "scheduled", "deferred" or "new". */
 const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t now_us);
 
-/* Holds the mail of USER that is in STATE, or all of it for "". A dry run only counts it. */
+/* Holds the mail of USER that is in STATE, or all of it for a lockdown, which is "". What a locked-down user was passing on goes to
+ * them instead. A dry run only counts it. */
 int ph_op_queue_hold_user(struct ph_operation *op, struct ph_id user, const char *state, bool is_dry_run,
                           uint64_t *out_count) PH_MUST_USE;
 

@@ -8,16 +8,17 @@
 #include "base/text/spelling.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/outgoing/sending.h"
+#include "delivery/resume.h"
 #include "jmap/account/submission_track.h"
 #include "mailbox/history.h"
-
-enum { INCOMING_IDS_MAX = 10 };
 
 struct chosen {
     bool is_submission; /* by JMAP */
     struct ph_uuid submission;
     bool is_undelivered; /* a quarantined message or a journal copy that is released by delivering it */
-    const char **only;   /* the recipients to delete, if others stay */
+    uint64_t epoch;      /* in which a release lets it be sent; 0: as before */
+    struct ph_queue_message *returned; /* in a lockdown: it goes to the user, who was passing it on */
+    const char **only;                 /* the recipients to delete, if others stay */
     unsigned only_count;
     /* For the history. */
     struct ph_id account;
@@ -42,8 +43,8 @@ struct run {
     uint64_t refused;
     uint64_t left_in_quarantine;
     struct ph_error refusal; /* of the first such message */
-    uint64_t incoming;       /* in a lockdown: the messages that the user was passing on */
-    const char *incoming_ids;
+    uint64_t left_locked_down;
+    uint64_t returned;
 };
 
 /* Notes a message that cannot be changed. The others still are. */
@@ -90,26 +91,27 @@ static bool has_effect(const struct run *run, const struct ph_queue_message *mes
     }
 }
 
-/* A forward has another user than its owner. A redirect has the user's name, but another sender, and never the id of its delivery. */
-static bool is_incoming(const struct run *run, const struct ph_queue_message *message, const char *id)
+/* Copies what ph_delivery_return reads. */
+static struct ph_queue_message *copy_to_return(struct run *run, const struct ph_queue_message *message)
 {
-    const char *owner = ph_queue_owner(message);
-    if (!ph_id_eq(ph_queue_owner_id(message), ph_queue_user_id(message))) {
-        return ph_op_subject_had(&run->filter.subject, ph_bytes_str(owner), message->origin.owner_id,
-                                 message->queued_us);
-    }
-    return message->origin.entry != PH_ENTRY_VACATION && message->origin.entry != PH_ENTRY_NOTIFY &&
-           !ph_address_eq(ph_bytes_str(message->sender), ph_bytes_str(owner)) &&
-           strcmp(message->origin.trace, id) != 0;
+    struct ph_arena *arena = &run->arena;
+    const struct ph_id owner = ph_id_copy(arena, ph_queue_owner_id(message));
+    struct ph_queue_message copy = {.id = message->id,
+                                    .sender = ph_arena_strdup(arena, ph_bytes_str(message->sender)),
+                                    .user = ph_arena_strdup(arena, ph_bytes_str(ph_queue_owner(message))),
+                                    .user_id = owner,
+                                    .envelope_id = "",
+                                    .needs_utf8 = message->needs_utf8,
+                                    .marks = message->marks};
+    memcpy(copy.origin.trace, message->origin.trace, sizeof copy.origin.trace);
+    return ph_arena_copy(arena, &copy, sizeof copy);
 }
 
-static void note_incoming(struct run *run, const struct ph_queue_message *message)
+static bool is_of_subject(const struct run *run, const struct ph_queue_message *message)
 {
-    char id[PH_UUID_TEXT_LEN + 1];
-    ph_uuid_format(&message->id, id);
-    if (is_incoming(run, message, id) && run->incoming++ < INCOMING_IDS_MAX) {
-        run->incoming_ids = ph_arena_printf(&run->op->arena, "%s %s", run->incoming_ids, id);
-    }
+    return run->filter.user.len > 0 &&
+           ph_op_subject_had(&run->filter.subject, ph_bytes_str(ph_queue_owner(message)),
+                             ph_queue_owner_id(message), message->queued_us);
 }
 
 /* Returns what ph_queue_delete_recipients takes, or nothing if the filter names no recipients. */
@@ -155,13 +157,14 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
     if (!ph_op_queue_matches(&run->filter, message)) {
         return PH_OK;
     }
-    if (run->action == PH_QUEUE_HOLD_ACCOUNT && run->filter.state.len == 0) {
-        note_incoming(run, message);
-    }
+    const bool is_returned = run->action == PH_QUEUE_HOLD_ACCOUNT && run->filter.state.len == 0 &&
+                             ph_queue_is_passed_on(message) && is_of_subject(run, message);
+    const uint64_t epoch =
+        run->action == PH_QUEUE_RELEASE ? ph_queued_missed_epoch(run->op->admin->accounts, message) : 0;
     const char *refusal = ph_op_queue_closure(run->op, message);
     refusal = refusal != NULL ? refusal : ph_op_queue_refusal(run->op, &run->filter, message, run->action);
     if (refusal != NULL) {
-        if (has_effect(run, message)) {
+        if (has_effect(run, message) || epoch != 0) {
             refuse(run, &message->id, PH_EDENIED, refusal);
         }
         return PH_OK;
@@ -169,7 +172,9 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
     const bool ends_quarantine = run->action == PH_QUEUE_RELEASE && message->hold == PH_HOLD_QUARANTINE;
     if (ends_quarantine && !run->has_ids && !ph_bytes_ieq(run->filter.state, PH_BYTES("quarantined"))) {
         run->left_in_quarantine++;
-    } else if (has_effect(run, message)) {
+    } else if (epoch != 0 && !run->has_ids && !is_of_subject(run, message)) {
+        run->left_locked_down++;
+    } else if (has_effect(run, message) || is_returned || epoch != 0) {
         struct chosen *chosen = &run->chosen[run->count];
         struct ph_id user = {0};
         const bool has_user = ph_queued_user(run->op->admin->accounts, message, &user);
@@ -185,6 +190,8 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
                                          : ph_arena_strdup(&run->arena, ph_bytes_str(message->origin.trace))};
         chosen->is_submission =
             run->action == PH_QUEUE_DELETE && has_user && ph_submission_of(message, &chosen->submission);
+        chosen->epoch = run->has_ids || !ph_queue_is_passed_on(message) ? epoch : 0;
+        chosen->returned = is_returned ? copy_to_return(run, message) : NULL;
         choose_recipients(run, message, chosen);
         run->ids[run->count++] = message->id;
     } else if (run->has_ids && run->action == PH_QUEUE_RETRY) {
@@ -243,6 +250,11 @@ static int take_result(struct run *run, size_t at, const struct ph_error *failur
     const struct ph_submission_store store = {.db = admin->db, .ids = ph_mailboxes_ids(admin->mailboxes)};
     const struct chosen *chosen = &run->chosen[at];
     const int result = run->results[at];
+    if (result == PH_OK && chosen->returned != NULL && admin->deliveries != NULL &&
+        ph_delivery_return(admin->deliveries, chosen->returned, &(struct ph_error){0}) == PH_OK) {
+        run->returned++;
+        return PH_OK;
+    }
     if (result == PH_OK) {
         run->changed++;
         add_to_history(run, at);
@@ -288,6 +300,17 @@ static struct ph_op_progress progress_of(const struct run *run)
                                    .figures = json_pack("{s:I}", "messages", (json_int_t)run->changed)};
 }
 
+static void release_batch(struct run *run, struct ph_error *failure)
+{
+    for (size_t at = 0, end = 0; at < run->count; at = end) {
+        while (end < run->count && run->chosen[end].epoch == run->chosen[at].epoch) {
+            end++;
+        }
+        ph_queue_release_each(run->op->admin->queue, run->ids + at, end - at, run->chosen[at].epoch,
+                              run->results + at, failure);
+    }
+}
+
 static int apply_batch(struct run *run)
 {
     struct ph_error failure = {0};
@@ -298,12 +321,16 @@ static int apply_batch(struct run *run)
                        "queued mail cannot be sent, because outbound.mode is off");
     }
     if (run->is_dry_run) {
-        run->changed += run->count;
+        for (size_t i = 0; i < run->count; i++) {
+            *(run->chosen[i].returned != NULL ? &run->returned : &run->changed) += 1;
+        }
         run->count = 0;
     }
     release_undelivered(run);
     result = delete_recipients(run);
-    if (run->count > 0) {
+    if (run->action == PH_QUEUE_RELEASE) {
+        release_batch(run, &failure);
+    } else if (run->count > 0) {
         ph_queue_act_each(run->op->admin->queue, run->ids, run->count, action_of(run), run->results,
                           &failure);
     }
@@ -389,6 +416,12 @@ static int act(struct ph_operation *op, enum ph_queue_action action)
                            "quarantined messages not released: %llu; give their ids, or --state quarantined",
                            (unsigned long long)run->left_in_quarantine));
     }
+    if (run->left_locked_down > 0) {
+        ph_op_warn(op, ph_arena_printf(
+                           &op->arena,
+                           "messages from before a lockdown not released: %llu; give their ids, or --user",
+                           (unsigned long long)run->left_locked_down));
+    }
     if (result == PH_OK && run->refused > 0) {
         result =
             ph_fail(op->err, run->refusal.code, "%s (messages changed: %llu, not changed: %llu)",
@@ -405,7 +438,6 @@ int ph_op_queue_hold_user(struct ph_operation *op, struct ph_id user, const char
     run->op = op;
     run->action = PH_QUEUE_HOLD_ACCOUNT;
     run->is_dry_run = is_dry_run;
-    run->incoming_ids = "";
     const struct ph_bytes address = ph_op_address(op, user);
     const struct ph_address_row row = ph_address_row(ph_accounts_states(op->admin->accounts), address);
     const bool is_reused = ph_id_eq(row.previous, user) && ph_id_eq(row.id, user); /* as in ph_id_survives */
@@ -420,16 +452,8 @@ int ph_op_queue_hold_user(struct ph_operation *op, struct ph_id user, const char
     const int result = op->admin->queue == NULL ? PH_OK : apply_to_matches(run);
     ph_arena_fini(&run->arena);
     *out_count = run->changed;
-    if (run->incoming > 0) {
-        const char *name = ph_arena_strdup(&op->arena, address);
-        ph_op_warn(
-            op,
-            ph_arena_printf(
-                &op->arena,
-                "the queue has incoming mail that the user forwarded or redirected, possibly its only copy "
-                "(%llu:%s%s); `posthouse queue delete --user %s --sender %s` leaves it",
-                (unsigned long long)run->incoming, run->incoming_ids,
-                run->incoming > INCOMING_IDS_MAX ? " and more" : "", name, name));
+    if (run->returned > 0) {
+        json_object_set_new(op->result, "returned_messages", json_integer((json_int_t)run->returned));
     }
     return result;
 }

@@ -58,6 +58,9 @@ static void describe_hold(struct ph_accounts *accounts, const struct ph_queue_me
     if (!has_text && (!exists || ph_user_is_blocked(accounts, user))) {
         hold = "account";
         reason = exists ? "the user is suspended" : "the user was removed";
+    } else if (!has_text && ph_queued_missed_epoch(accounts, message) != 0) {
+        hold = "account";
+        reason = "the user was locked down after it was queued";
     } else if (message->hold == PH_HOLD_ACCOUNT && ph_queue_owner(message)[0] == '@' &&
                message->origin.hold_text != NULL) {
         reason = message->origin.hold_text;

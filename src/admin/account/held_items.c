@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/account/held_items.h"
+
+#include "account/epoch.h"
+#include "account/mapping/references.h"
+#include "admin/account/rule_types.h"
+#include "base/array.h"
+#include "base/json.h"
+#include "base/local.h"
+#include "mailbox/acl/acl.h"
+#include "mailbox/name.h"
+#include "mailbox/separator.h"
+#include "mailbox/user/identity_item.h"
+#include "mailbox/user/scripts.h"
+#include "mailbox/user/vacation.h"
+
+static const struct ph_access administrator = {.is_administrator = true};
+
+struct listing {
+    const struct ph_admin *admin;
+    struct ph_id user;
+    struct ph_arena *arena;
+    struct ph_error *err;
+    PH_ARRAY(struct ph_held_item) items;
+};
+
+static const char *text_of(const struct listing *l, struct ph_bytes bytes)
+{
+    return ph_arena_strdup(l->arena, bytes);
+}
+
+static void add(struct listing *l, int kind, const char *name, struct ph_bytes item)
+{
+    ph_array_push(&l->items, (struct ph_held_item){kind, ph_bytes_str(name), ph_arena_bytes(l->arena, item)});
+}
+
+static int add_forward(const struct ph_mapping *forward, struct ph_bytes item, void *ctx)
+{
+    add(ctx, PH_RECORD_FORWARDS, text_of(ctx, forward->target), item);
+    return PH_OK;
+}
+
+static int add_share(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx)
+{
+    struct listing *l = ctx;
+    struct ph_mailboxes *mailboxes = l->admin->mailboxes;
+    char letters[PH_RIGHTS_TEXT_MAX];
+    if (ph_acl_is_held(mailboxes, l->user, &mailbox->id, entry->stored, entry->rights)) {
+        const struct ph_bytes name =
+            ph_mailbox_name_shown(mailbox->name, ph_mailboxes_separator(mailboxes), l->arena);
+        ph_rights_format(entry->rights, false, letters);
+        add(l, PH_RECORD_SHARES,
+            ph_arena_printf(l->arena, "%s with %s (%s)", text_of(l, name), text_of(l, entry->identifier),
+                            letters),
+            ph_acl_item(&mailbox->id, entry->stored, entry->rights, l->arena));
+    }
+    return PH_OK;
+}
+
+static int add_script(struct listing *l)
+{
+    struct ph_script_list list = {0};
+    PH_TRY(ph_scripts_list(l->admin->mailboxes, &administrator, l->user, l->arena, &list, l->err));
+    for (size_t i = 0; i < list.count; i++) {
+        if (list.items[i].is_held) {
+            add(l, PH_RECORD_SCRIPTS, text_of(l, list.items[i].name),
+                ph_script_item(list.items[i].version, l->arena));
+        }
+    }
+    return PH_OK;
+}
+
+static int add_vacation(struct listing *l)
+{
+    struct ph_vacation vacation;
+    PH_TRY(ph_vacation_get(l->admin->mailboxes, &administrator, l->user, l->arena, &vacation, l->err));
+    if (vacation.is_held) {
+        add(l, PH_RECORD_VACATION, "vacation reply", ph_vacation_item(&vacation, l->arena));
+    }
+    return PH_OK;
+}
+
+static void add_rules(struct listing *l, enum ph_account_state kind)
+{
+    struct ph_accounts *accounts = l->admin->accounts;
+    const struct ph_rule_job job = {l->admin, l->arena, l->err};
+    for (const struct ph_rule *rule =
+             ph_rules_with_key(accounts, kind, ph_term_account(l->user, l->arena), l->arena);
+         rule != NULL; rule = rule->next) {
+        if (ph_rule_is_held(accounts, kind, rule) && !ph_rule_is_removed(&job, rule->subject)) {
+            const char *name = text_of(l, ph_rule_name_of(&job, rule->subject));
+            add(l, (int)kind,
+                kind == PH_RULE_SEND_AS ? name
+                                        : ph_arena_printf(l->arena, "%s (%s)", name, text_of(l, rule->value)),
+                ph_rule_item(rule, l->arena));
+        }
+    }
+}
+
+/* Returns the Bcc and Reply-To addresses of the stored IDENTITY, which may be none. */
+static const char *addresses_of(const struct listing *l, struct ph_bytes identity)
+{
+    static const char *const fields[] = {"bcc", "replyTo"};
+    json_auto_t *parsed = json_loadb((const char *)identity.ptr, identity.len, 0, NULL);
+    const char *text = "";
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        const json_t *addresses = json_object_get(parsed, fields[i]);
+        for (size_t k = 0; k < json_array_size(addresses); k++) {
+            text = ph_arena_printf(l->arena, "%s%s%s %s", text, text[0] == '\0' ? "" : ", ", fields[i],
+                                   ph_json_text_or_empty(json_array_get(addresses, k), "email"));
+        }
+    }
+    return text;
+}
+
+static int add_identities(struct listing *l)
+{
+    static const struct ph_metadata_rules any = {.entries_max = UINT32_MAX, .value_max_bytes = UINT32_MAX};
+    const struct ph_bytes folder = PH_BYTES(PH_METADATA_IDENTITIES);
+    struct ph_metadata_entry *entries = NULL;
+    size_t count = 0;
+    PH_TRY(ph_metadata_get(l->admin->mailboxes, &(struct ph_access){.user = l->user}, NULL,
+                           &(struct ph_metadata_names){&folder, 1, 1}, &any, l->arena, &entries, &count,
+                           l->err));
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_bytes item = ph_identity_item(&entries[i], l->arena);
+        const char *addresses = addresses_of(l, entries[i].value);
+        if (addresses[0] != '\0' &&
+            !ph_epoch_allows(ph_accounts_states(l->admin->accounts), l->user, PH_RECORD_IDENTITIES, item)) {
+            add(l, PH_RECORD_IDENTITIES, addresses, item);
+        }
+    }
+    return PH_OK;
+}
+
+static int add_all(struct listing *l)
+{
+    PH_TRY(ph_forwards_list_held(l->admin->accounts, l->user, add_forward, l, l->err));
+    PH_TRY(add_identities(l));
+    PH_TRY(ph_acl_list_given(l->admin->mailboxes, l->user, add_share, l, l->err));
+    PH_TRY(add_vacation(l));
+    PH_TRY(add_script(l));
+    add_rules(l, PH_RULE_SEND_AS);
+    add_rules(l, PH_RULE_DEPUTY);
+    add_rules(l, PH_RULE_SENDER);
+    return PH_OK;
+}
+
+int ph_held_items_list(const struct ph_admin *admin, struct ph_id user, struct ph_arena *arena,
+                       struct ph_held_items *out_items, struct ph_error *err)
+{
+    struct listing l = {admin, user, arena, err};
+    const int result = ph_epoch_of(ph_accounts_states(admin->accounts), user) == 0 ? PH_OK : add_all(&l);
+    *out_items = (struct ph_held_items){0};
+    if (result == PH_OK && l.items.count > 0) {
+        *out_items = (struct ph_held_items){
+            ph_arena_copy(arena, l.items.items, l.items.count * sizeof *l.items.items), l.items.count};
+    }
+    ph_array_fini(&l.items);
+    return result;
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a lockdown holds of an account, other than its logins and its queued mail (account/epoch.h). An item acts again once it is approved.
+ *
+ * Threads: any. Blocking: the store.
+ */
+#ifndef PH_ADMIN_HELD_ITEMS_H
+#define PH_ADMIN_HELD_ITEMS_H
+
+#include "admin/core/operations.h"
+
+struct ph_held_item {
+    int kind;             /* of account/records.def */
+    struct ph_bytes name; /* to show */
+    struct ph_bytes item; /* for ph_epoch_approve */
+};
+
+struct ph_held_items {
+    struct ph_held_item *items;
+    size_t count;
+};
+
+/* The list is in ARENA. */
+int ph_held_items_list(const struct ph_admin *admin, struct ph_id user, struct ph_arena *arena,
+                       struct ph_held_items *out_items, struct ph_error *err) PH_MUST_USE;
+
+#endif
