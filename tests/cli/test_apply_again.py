@@ -70,13 +70,13 @@ def test_a_removed_user_does_not_return_in_silence(site):
     assert ("deputy", AL) not in access(site, AMY) and site.receive("info@acme.test") == 550
 
 
-def test_a_renamed_user_stays_removed_or_out_of_groups(site):
+def test_a_renamed_user_stays_removed_and_a_leaver_gets_no_mail_of_a_group(site):
     text = dump(site.server, "--with-passwords")
     run_all(site, f"user rename {AL} alan@acme.test\nuser remove alan@acme.test --yes")
     assert f"{AL} was removed" in warnings(site, text) and sign_in_status(site.server, AL) == 403
     run_all(site, f"user rename {AMY} amelia@acme.test\nuser leave amelia@acme.test --forward {OUTSIDE}")
-    result = apply(site.server, f"groups: {{hr@acme.test: [{AMY}, amelia+hr@acme.test]}}")
-    assert result["changes"] == [] and sum("amelia@acme.test has left" in one["message"] for one in result["warnings"]) == 2
+    apply(site.server, f"groups: {{hr@acme.test: [{AMY}, amelia+hr@acme.test]}}")
+    assert site.receive("hr@acme.test") == 550 and site.receive(AMY) == 250
 
 
 def test_a_restore_does_not_let_an_old_file_take_a_domain_back(site):
@@ -105,7 +105,7 @@ def test_a_dump_names_what_it_lacks_and_closed_shared_mailboxes_return(site):
         alias add team@acme.test {AMY} --type group
         shared-mailbox create desk@acme.test team@acme.test
         shared-mailbox create old@acme.test {AL}
-        user leave {AMY}
+        user remove {AMY} --yes
         user leave old@acme.test
         second-factor oidc {AL}
     """)

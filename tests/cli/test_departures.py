@@ -70,22 +70,98 @@ def test_a_script_sends_nothing_to_the_forward_of_a_leaver(site, action):
     assert (site.inbox(CY), site.inbox(BOSS)) == (["redirected"], ["own"])
 
 
-def test_a_leave_names_an_alias_through_which_a_group_reaches_the_forward(site):
-    run_all(site, f"alias add pair@example.org {AL}\nalias add pair@example.org {BO}")
-    assert warning(site, "user", "leave", AL, "--forward", BOSS, "--dry-run") == ""
-    site.run("alias", "add", "--type", "group", HR, "pair@example.org")
-    remedy = f"alias remove pair@example.org {AL}"
-    assert f"`{remedy}`" in warning(site, "user", "leave", AL, "--forward", BOSS)
-    site.run(*remedy.split())
-    assert site.receive(HR, "group") == 250 and (site.inbox(BO), site.inbox(BOSS)) == (["group"], [])
+def test_the_forward_gets_the_mail_for_the_leavers_own_addresses(site):
+    run_all(site, f"alias add @example.org {AL}\nuser leave {AL} --forward {BOSS}")
+    addresses = sorted([*SPELLINGS, "unknown@example.org"])
+    assert [site.receive(address, address) for address in addresses] == [250] * len(addresses)
+    assert (site.inbox(BOSS), site.inbox(AL)) == (addresses, [])
 
 
-@pytest.mark.parametrize("command", [f"user leave {BO} --forward {CY}", f"user remove {BO} --yes", f"user lockdown {AL}"],
-                         ids=["leave", "remove", "lockdown"])
-def test_a_command_that_ends_the_forward_of_a_leaver_warns(site, command):
-    site.run("user", "leave", AL, "--forward", BO)
-    assert f"`user leave {AL} --forward ADDRESS`" in warning(site, *command.split())
+@pytest.mark.parametrize("is_renamed", [False, pytest.param(True, marks=pytest.mark.extended)])
+def test_the_forward_gets_no_mail_that_others_share(site, is_renamed):
+    links = f"""
+        alias add pair@example.org {AL}
+        alias add pair@example.org {BO}
+        alias add --type group {HR} pair@example.org
+        alias add @example.org ali@example.org
+        alias add @example.org {BO}
+    """
+    run_all(site, links)
+    user = "al2@example.org" if is_renamed else AL
+    if is_renamed:
+        site.run("user", "rename", AL, user)
+    assert warning(site, "user", "leave", user, "--forward", BOSS) == ""
+    run_all(site, f"alias add --type group late@example.org {user}\nalias add --type forward {CY} {user}")
+    shared = [HR, "pair@example.org", "unknown@example.org"]
+    assert [site.receive(address, address) for address in (*shared, CY, "late@example.org")] == [250, 250, 250, 250, 550]
+    assert [site.inbox(one) for one in (BO, CY, BOSS, user)] == [shared, [CY], [], []]
+
+
+@pytest.mark.parametrize("journal", [AL, "ali@example.org"])
+def test_a_journal_does_not_follow_the_forward(site, journal):
+    site.run("policy", "set", CY, "journal", journal)
+    for options in ([], ["--forward", HOME]):
+        assert "journal" in site.refusal("user", "leave", AL, *options)
+    assert site.login(AL) == logins.OK
+    site.run("user", "leave", AL, "--forward", HOME, "--force")
+    assert site.receive(CY, "journaled") == site.receive(AL, "own") == 250
+    site.settle("held")
+    [copy] = site.queue()
+    site.run("queue", "release", copy["id"])
+    site.flush()
+    assert site.relay.received == [(HOME, "own")]
+
+
+def test_the_forward_comes_before_the_route(site):
+    run_all(site, f"route add {AL} default\nalias add --type group {HR} {AL}\nalias add --type group {HR} {BO}")
+    assert warning(site, "user", "leave", AL, "--forward", BOSS) == ""
+    assert site.receive(AL, "forwarded") == site.receive("al+x@example.org", "tagged") == 250
+    assert "follows the user's route" in site.run("user", "leave", AL)
+    assert site.receive(AL, "routed") == site.receive(HR, "group") == 250
+    site.settle()
+    assert (site.inbox(BOSS), site.inbox(BO), site.relay.received) == (["forwarded", "tagged"], ["group"], [(AL, "routed")])
+
+
+def test_a_leavers_mail_follows_the_next_leavers_forward(site):
+    run_all(site, f"user leave {AL} --forward {BO}\nuser leave {BO} --forward {CY}")
+    assert site.receive(AL, "passed on") == 250 and site.inbox(CY) == ["passed on"]
+    for target in (AL, "ali@example.org", "bo+x@example.org"):
+        assert "--forward" in site.refusal("user", "leave", BO, "--forward", target)
+    site.run("user", "leave", BO)
     assert site.receive(AL) == 550
+    site.run("user", "resume", BO)
+    assert site.receive(AL, "returned") == 250 and site.inbox(BO) == ["returned"]
+
+
+def test_a_resume_ends_the_forward_and_gives_back_no_shared_mail(site):
+    run_all(site, f"""
+        alias add --type group {HR} ali@example.org
+        alias add --type group {HR} {BO}
+        alias add --type group desk@example.org {AL}
+        alias add --type group desk@example.org al+x@example.org
+        alias add --type forward {CY} {AL}
+        user leave {AL} --forward {BOSS}
+    """)
+    taken, _, kept = site.run("user", "resume", AL).partition("only member")
+    assert HR in taken and CY in taken and "desk@example.org" in kept
+    addresses = [AL, "desk@example.org", HR, CY]
+    assert [site.receive(address, address) for address in addresses] == [250] * 4
+    assert [site.inbox(user) for user in (AL, BO, CY, BOSS)] == [addresses[:2], [HR], [CY], []]
+    run_all(site, f"alias add --type forward {AL} {BO}\nuser suspend {AL}\nuser resume {AL}")
+    assert site.json("user", "show", AL)["forwards"] == [BO]
+
+
+def test_a_group_outlasts_the_leaving_of_its_only_member(site):
+    run_all(site, f"""
+        alias add @example.org {CY}
+        alias add --type group {HR} {AL}
+        mailbox grant {BOSS} INBOX group={HR} lr
+        user leave {AL} --forward {BOSS}
+    """)
+    assert site.receive(HR) == 550 and site.inbox(CY) == site.inbox(BOSS) == []
+    run_all(site, f"poster add {HR} {BOSS}\nuser leave {AL}\nalias add --type group {HR} {BO}")
+    assert site.receive(HR) == 550 and site.submit(BOSS, HR, "posted") == 250 and site.inbox(BO) == ["posted"]
+    assert any(HR in one["identifier"] for one in site.json("mailbox", "rights", BOSS, "INBOX"))
 
 
 def import_aliases(site, text):
@@ -97,7 +173,7 @@ def test_an_alias_import_undoes_no_leave(site):
     assert import_aliases(site, text) == ""
     site.run("user", "leave", AL, "--forward", BOSS)
     before = site.json("alias", "list")
-    assert import_aliases(site, text).count("is not added") == 5
+    assert import_aliases(site, text).count("is not added") == 2
     assert site.json("alias", "list") == before
 
 
@@ -132,18 +208,13 @@ def test_a_user_import_does_not_bring_back_a_stolen_password(site, form):
     assert [site.login(AL, one) for one in ("stolen-password", "third-password")] == [logins.DENIED, logins.OK]
 
 
-def test_apply_returns_no_spelling_of_a_leaver_to_a_group(site, tmp_path):
+def test_apply_gives_a_leavers_forward_no_mail_of_a_group(site, tmp_path):
     for target in [*SPELLINGS, BO]:
         site.run("alias", "add", "--type", "group", HR, target)
     (tmp_path / "site.yaml").write_text(site.run("dump"))
     site.run("user", "leave", AL, "--forward", BOSS)
     site.run("apply", tmp_path / "site.yaml")
-    assert [one["target"] for one in site.json("alias", "list", HR)] == [BO]
-
-
-def test_a_leave_names_a_journal_that_reaches_the_user_through_an_alias(site):
-    site.run("policy", "set", CY, "journal", "ali@example.org")
-    assert "the forward gets it too" in warning(site, "user", "leave", AL, "--forward", BOSS)
+    assert site.receive(HR, "group") == 250 and (site.inbox(BO), site.inbox(BOSS)) == (["group"], [])
 
 
 @pytest.mark.parametrize("command", [f"user remove {AL} --yes", f"user rename {AL} al2@example.org --no-alias"], ids=["remove", "rename"])
@@ -166,11 +237,14 @@ def test_scripts_and_delayed_mail_reach_no_next_holder(site, command, target):
     assert "confirmed" not in site.inbox(BO)
 
 
-def test_a_script_follows_an_alias_that_is_given_to_a_successor(site):
-    site.put_script(BO, 'redirect "ali@example.org";')
+def test_a_script_follows_an_alias_to_a_successor_once_it_is_saved_again(site):
+    script = 'redirect "ali@example.org";'
+    site.put_script(BO, script)
     run_all(site, f"user remove {AL} --yes\nalias add ali@example.org {CY}")
+    assert site.receive(BO, "kept") == 250
+    site.put_script(BO, script)
     assert site.receive(BO, "redirected") == 250
-    assert site.inbox(CY) == ["redirected"]
+    assert (site.inbox(BO), site.inbox(CY)) == (["kept"], ["redirected"])
 
 
 @pytest.mark.parametrize("command", [f"user remove {AL} --yes", f"user rename {AL} al2@example.org --no-alias"], ids=["remove", "rename"])
@@ -190,7 +264,7 @@ def test_a_deputy_files_into_a_new_inbox_but_not_into_the_next_holders(site, com
     assert (site.inbox(AL), site.inbox(BO)) == (["confirmed"], ["kept"])
 
 
-def test_the_rules_of_a_users_other_addresses_are_shown_and_end_or_warn(site):
+def test_the_rules_of_a_users_other_addresses_are_shown_and_end(site):
     run_all(site, f"""
         alias add al+hr@example.org {CY}
         alias add al+own@example.org {AL}
@@ -207,11 +281,72 @@ def test_the_rules_of_a_users_other_addresses_are_shown_and_end_or_warn(site):
                      ("route", "", "al+old@example.org"), ("send-as", BO, "al+x@example.org"), ("send-as", CY, "al@third.test")]
     site.run("user", "remove", AL, "--dry-run")
     assert len(site.json("send-as", "list")) == 3
-    removed = warning(site, "user", "remove", AL, "--yes")
-    assert [one["address"] for one in site.json("send-as", "list")] == ["al+hr@example.org"]
-    added = warning(site, "user", "add", AL, "--invite")
-    for text in (removed, added):
-        assert "alias for al+hr@example.org stays" in text and "route for al+old@example.org stays" in text
+    site.run("user", "remove", AL, "--yes")
+    assert site.json("send-as", "list") == site.json("route", "list") == []
+
+
+TAGGED = ["al+bank@example.org", "al+bank@second.test", "al+crm@example.org"]
+
+
+def give_away_subaddresses(site):
+    run_all(site, f"alias add {TAGGED[0]} {BO}\nalias add {TAGGED[1]} {BO}\nroute add {TAGGED[2]} default")
+
+
+@pytest.mark.parametrize("commands", [
+    f"user remove {AL} --yes",
+    f"user rename {AL} al2@example.org --no-alias",
+    f"user rename {AL} al2@example.org\nalias remove {AL} al2@example.org",
+    f"user rename {AL} al2@example.org\nuser remove al2@example.org --yes",
+    f"user rename {AL} al2@example.org\nuser rename al2@example.org {AL}\nuser remove {AL} --yes",
+    f"domain add new.test\nuser rename {AL} al@new.test --no-alias",
+], ids=["remove", "no alias", "alias removed", "rename and remove", "back", "other domain"])
+def test_the_next_holder_meets_no_alias_or_route_of_a_subaddress(site, commands):
+    give_away_subaddresses(site)
+    run_all(site, commands)
+    site.add(AL)
+    assert [site.receive(address, address) for address in TAGGED] == [250] * 3
+    site.settle()
+    assert (site.inbox(AL), site.inbox(BO), site.relay.received) == (TAGGED, [], [])
+
+
+def test_the_subaddresses_of_a_renamed_user_last_as_long_as_the_old_address(site):
+    give_away_subaddresses(site)
+    ending = str(site.json("user", "rename", AL, "al2@example.org", "--no-alias", "--dry-run")["ending"])
+    assert all(address in ending for address in TAGGED)
+    for old, new in [(AL, "al2@example.org"), ("al2@example.org", AL)]:
+        site.run("user", "rename", old, new)
+        assert [site.receive(address, new) for address in TAGGED] == [250] * 3
+    site.settle()
+    assert (len(site.inbox(BO)), len(site.relay.received), site.inbox(AL)) == (4, 2, [])
+
+
+def test_a_subaddress_ends_with_its_user_after_a_domain_rename(site):
+    run_all(site, f"alias add al+bank@example.org {BO}\ndomain rename example.org new.test --yes")
+    assert site.receive("al+bank@example.org", "old") == site.receive("al+bank@new.test", "new") == 250
+    site.run("user", "remove", "al@new.test", "--yes")
+    site.add("al@new.test")
+    assert site.receive("al+bank@example.org", "next, old") == site.receive("al+bank@new.test", "next") == 250
+    site.run("alias", "add", "al+bank@new.test", "cy@new.test")
+    assert site.receive("al+bank@new.test", "again") == 250
+    assert [site.inbox(f"{name}@new.test") for name in ("bo", "cy")] == [["new", "old"], ["again"]]
+    assert "next" in site.inbox("al@new.test")
+
+
+def test_the_rights_of_a_group_end_with_its_last_member(site):
+    run_all(site, f"alias add --type group {HR} {AL}\nmailbox grant {BOSS} INBOX group={HR} lr")
+    assert any("boss" in name for name in site.folders(AL))
+    run_all(site, f"user remove {AL} --yes\nalias add --type group {HR} {BO}")
+    assert not any("boss" in name for name in site.folders(BO))
+
+
+def test_a_member_ends_with_its_domain(site):
+    site.run("domain", "add", "branch.test")
+    site.add("dee@branch.test")
+    run_all(site, f"alias add --type group {HR} dee@branch.test\nalias add --type group {HR} {BO}")
+    site.run("domain", "remove", "branch.test", "--with-users", "--yes")
+    assert site.receive(HR, "group") == 250
+    site.settle()
+    assert (site.inbox(BO), site.relay.received) == (["group"], [])
 
 
 @pytest.mark.parametrize("commands, heir", [

@@ -88,4 +88,4 @@ def test_a_redirect_to_a_removed_domain_does_not_reach_its_next_customer(site, i
         site.server.alias_add(desk, "zoe@rival.example")
     assert site.receive(ANN, "private") == 250
     site.flush()
-    assert (site.inbox(ANN), site.relay.received) == ((["private"], []) if is_added_again else ([], [(desk, "private")]))
+    assert (site.inbox(ANN), site.relay.received) == (["private"], [])

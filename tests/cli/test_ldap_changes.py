@@ -228,6 +228,36 @@ def test_the_groups_and_aliases_of_a_disabled_entry_reach_only_its_own_account(s
     assert site.submit(ANN, BOB, "as the leaver", sender=PAYROLL) // 100 == 5 and site.inbox(ANN) == ["new"]
 
 
+@pytest.mark.parametrize("has_entry", [True, False])
+def test_a_leavers_forward_gets_no_mail_of_a_group(site, slapd, has_entry):
+    ann = person(slapd, "ann", ANN, mailAlternateAddress=PAYROLL)
+    slapd.add(f"cn=board,{BASE}", "groupOfNames", mail=BOARD, member=ann)
+    site.add(BOB, CY)
+    for mapping in [("@example.org", CY), ("union@example.org", ANN, "group")]:
+        site.server.alias_add(*mapping)
+    assert site.server.cli("user", "leave", ANN, "--forward", BOB).stderr == b""
+    assert site.receive(BOARD) == 550 and site.receive(PAYROLL, "alias") == 250
+    if not has_entry:
+        slapd.delete(ann)
+    assert site.receive("union@example.org") == 550 and site.receive(ANN, "own") == 250
+    assert (site.inbox(BOB), site.inbox(CY)) == (["alias", "own"], [])
+
+
+@pytest.mark.parametrize("heir", ["user", "alias"])
+def test_a_local_name_does_not_inherit_the_groups_of_a_removed_account(slapd, heir):
+    ldap = {"urls": [slapd.url], "starttls": False, "base_dn": BASE, "cache_seconds": 3600, "timeout_seconds": 60}
+    with contextlib.ExitStack() as stack:
+        site = Site(stack, {"ldap": ldap})
+        site.add(BOB, CY)  # Bob's entry never had an account, so it stands for the local user
+        members = [person(slapd, "ann", ANN, mailAlternateAddress=PAYROLL), person(slapd, "bob", BOB)]
+        slapd.add(f"cn=board,{BASE}", "groupOfNames", mail=BOARD, member=members)
+        assert site.receive(BOARD, "before") == site.receive(PAYROLL, "before") == 250
+        site.run("user", "remove", ANN, "--yes")
+        site.add(ANN) if heir == "user" else site.server.alias_add(ANN, CY)
+        assert [site.receive(BOARD, "after"), site.receive(PAYROLL), site.receive(ANN, "direct")] == [250, 550, 250]
+        assert (site.inbox(ANN if heir == "user" else CY), site.inbox(BOB)) == (["direct"], ["after", "before"])
+
+
 def test_a_catch_all_does_not_get_the_mail_of_a_group(site, slapd):
     site.add(CY)
     site.server.alias_add("@example.org", CY)

@@ -168,7 +168,7 @@ def test_pruning_the_last_poster_leaves_the_group_closed(site):
     assert rows(site.server, "poster list") == [f"{NEWS} {ANN} removed"] and site.receive(NEWS) == 550
 
 
-@pytest.mark.parametrize("command", [f"alias remove --type group {STAFF} {BOB}", f"user remove {BOB}", f"user leave {BOB}"])
+@pytest.mark.parametrize("command", [f"alias remove --type group {STAFF} {BOB}", f"user remove {BOB}"])
 def test_a_later_group_inherits_no_right(site, command):
     server = site.server
     add_people(server)

@@ -226,7 +226,7 @@ def test_an_outdated_file_gives_back_nothing_that_a_lockdown_or_a_departure_took
     offline.cli("user", "leave", BOB)
     result = apply(offline, text)
     assert not result["changed"]
-    assert sum("is not added" in one["message"] for one in result["warnings"]) == 6
+    assert sum("is not added" in one["message"] for one in result["warnings"]) == 4
 
 
 def test_a_domain_restore_adds_no_deputy(offline, tmp_path):

@@ -305,15 +305,25 @@ class Model:
         leading = [one for one in self.find() if self.resolves_to(one.target, account) and (one.kind, reason) != ("alias", "leave")]
         if reason == "lockdown":
             account.lockdowns, account.needs_password = account.lockdowns + 1, True
-        else:
-            self.end(self.find("group", "forward", target=name), reason)
         if reason == "removal":
-            self.end(self.find(source=name) + self.find("alias", "share", "journal", target=name), reason)
+            self.end(self.find(source=name) + self.find(*MAPPINGS, "forward", "share", "journal", target=name), reason)
             self.removed.add(name)
         self.doubt([one for one in leading if not one.ended and (reason != "lockdown" or one.kind in ACCESS)])
         self.doubt(self.find(*ACCESS, source=name) + account.marks)
         self.user_suspend(account)
         account.state = {"leave": "closed", "removal": "removed"}.get(reason, account.state)
+
+    def user_resume(self, account):
+        """A leaver loses their forward, their colleagues' forwards, and each group that has another member."""
+        if account.state == "closed":
+            leading = [one for one in self.find("group", "forward") if self.resolves_to(one.target, account)]
+            self.doubt(leading)
+            self.end(self.find("forward", source=account.name), "command")
+            for edge in [one for one in leading if one.target == account.name]:
+                others = [one for one in self.find(*MAPPINGS, source=edge.source) if not self.resolves_to(one.target, account)]
+                is_colleagues = edge.kind == "forward" and getattr(self.user(edge.source), "state", "closed") != "closed"
+                self.end([edge] if is_colleagues or any(one.is_sure for one in others) else [], "command")
+        account.state = "active"
 
     def user_rename(self, account, name, with_domain=False):
         for edge in self.find("redirect", source=account.name) + self.find("redirect", target=account.name):

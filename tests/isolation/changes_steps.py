@@ -226,7 +226,7 @@ class Steps:
         if self.cli(f"user resume {account.name}"):
             if account.needs_password:
                 self.report("login", account.name, f"{account.name} is resumed with the password from before the lockdown")
-            account.state = "active"
+            self.model.user_resume(account)
             self.held = [(key, owner) for key, owner in self.held if owner is not account]
 
     def passwd(self, account=None):

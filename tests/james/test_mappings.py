@@ -216,6 +216,18 @@ def test_with_sending_off_a_forward_defers_mail_and_says_why(site, posthouse):
     assert site.in_mailboxes(site.send(posthouse, "ann@{d}")[0]) == ["ann"]
 
 
+def test_a_leavers_forward_gets_no_mail_of_a_group(site, posthouse):
+    ann, bob, cat, team = (site(name + "@{d}") for name in ("ann", "bob", "cat", "team"))
+    posthouse.alias_add(team, ann, "group")
+    assert b"another member" in posthouse.cli("user", "leave", ann, "--forward", cat, check=False).stderr
+    posthouse.alias_add(team, bob, "group")
+    posthouse.cli("user", "leave", ann, "--forward", cat)
+    assert ann.encode() not in posthouse.cli("alias", "list", team).stdout  # or James would forward it
+    posthouse.alias_add(team, ann, "group")
+    assert site.in_mailboxes(site.send(posthouse, "team@{d}")[0]) == ["bob"]
+    assert site.in_mailboxes(site.send(posthouse, "ann@{d}")[0]) == ["cat"]
+
+
 def test_a_regex_that_cannot_be_evaluated_defers_mail(site, posthouse):
     site.map("regex", "ann@{d}", "[a-z&&[^x]]+@.*:bob@{d}")
     site.map("regex", "*@{e}", r"(a|aa)+(a|aa)+\d@.*:bob@{d}")

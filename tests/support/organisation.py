@@ -91,22 +91,23 @@ class Organisation:
             self.site.server.cli("user", "show", address, check=False)  # an account follows its entry when it is looked up
         return address
 
-    def mailboxes(self, people):
+    def mailboxes(self, people, is_group=False):
         """Returns the people who get a copy of what is meant for `people`."""
         found = set()
         for person in people:
-            chain = []
+            chain, is_own = [], not is_group
             while person and person not in chain and (person.address or person.is_retired):
                 chain.append(person)
-                person = person.forward
+                is_own &= person.has_left
+                person = person.forward if is_own or not person.has_left else None
             able = [one for one in chain if one.address and not one.has_left]
             keepers = [one for one in able if one.keeps_copy or not one.forward]
             stranded = able[able.index(keepers[-1]) + 1:] if keepers else able  # their forwards lead nowhere
             found |= {*keepers, *stranded[:1]}
         return found
 
-    def deliver(self, people, subject):
-        found = self.mailboxes(people)
+    def deliver(self, people, subject, is_group=False):
+        found = self.mailboxes(people, is_group)
         for person in found:
             person.inbox.append(subject)
             self.outside += [(person.home, subject)] if person.redirects and not (person.is_banned or person.is_suspended) else []
@@ -206,7 +207,6 @@ class Organisation:
         self.check_inbox(person)
         heir = self.pick(lambda one: one is not person and not one.has_left and not one.forward and self.random.random() < 0.5)
         self.site.run("user", "leave", person.address, *(["--forward", heir.address] if heir else []))
-        self.detach(person)
         person.is_auditor = False
         person.forward, person.keeps_copy, person.redirects, person.has_left, person.is_suspended = heir, False, False, True, True
         return f"{person.number} to {heir and heir.number}"
@@ -325,7 +325,7 @@ class Organisation:
         subject = f"note {next(self.numbers)}"
         meant = self.groups.get(address, [one for one in (self.holder(address), self.aliases.get(address)) if one])
         self.log.append(f"  {subject} for {address}")
-        assert self.site.receive(address, subject) == (250 if self.deliver(meant, subject) else 550)
+        assert self.site.receive(address, subject) == (250 if self.deliver(meant, subject, address in self.groups) else 550)
         return subject
 
     def step_send_delayed(self):

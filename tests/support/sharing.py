@@ -105,7 +105,7 @@ def check_a_reused_group_address_inherits_nothing(one, other):
     [team] = addresses("team")
     one.alias_add(team, ann, "group")
     one.cli("mailbox", "grant", owner, "INBOX", f"group={team}", "lr")
-    one.cli("user", "leave", ann)
+    one.cli("user", "remove", ann, "--yes")
     assert one.cli("alias", "add", "--type", "group", team, bob).stderr == b""
     assert [entry["identifier"] for entry in ask(one, "mailbox", "rights", owner, "INBOX")] == [owner]
     one.cli("mailbox", "create", owner, "New")

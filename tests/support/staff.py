@@ -119,9 +119,8 @@ def check_leave(site):
     assert is_open(session) and "does not receive mail" in site.refusal("user", "leave", ANN, "--forward", "nobody@example.org")
     done = site.json("user", "leave", ANN, "--forward", BOB)
     assert planned | {"notice": ""} == done | {"notice": ""}
-    assert (done["held_messages"], done["app_passwords"], done["forwarded_by"]) == (1, ["phone"], [CY])
-    assert sorted(done["groups"]) == [BOARD, "union@example.org"] and site.receive("union@example.org") == 550
-    assert done["warning"] == "union@example.org has no other members"
+    assert (done["held_messages"], done["app_passwords"]) == (1, ["phone"]) and "warning" not in done
+    assert site.receive("union@example.org") == 550
     assert is_closed(session) and site.login(ANN) == logins.DENIED
     assert [site.receive(address, address) for address in (ANN, PAYROLL, CY)] == [250] * 3
     site.run("user", "leave", ANN)

@@ -196,6 +196,7 @@ const struct sim_event *sim_user_resume(unsigned server, const char *name)
     struct sim_event *event = begin(server, "user resume", name, "", (struct sim_event){0});
     sim_effect(event, SIM_SUSPENDED, "", SIM_OFF);
     sim_effect(event, SIM_CLOSED, "", SIM_OFF);
+    sim_possible_effect(event, SIM_FORWARDS, "", SIM_OFF); /* if the user had left */
     return finish(event, NULL);
 }
 

@@ -34,6 +34,25 @@ static const char *noun_of(const struct ph_access_item *item)
                                         : item->kind->name;
 }
 
+static int note_mapping(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)mapping;
+    *(bool *)ctx = true;
+    return PH_OK;
+}
+
+/* The forward of a user who has left comes before their own route. `user leave` lists the access before it adds that forward. */
+static bool is_overridden(struct ph_operation *op, struct ph_id user, const struct ph_access_item *route)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    bool has_forward = json_object_get(op->request->arguments, "forward") != NULL;
+    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user.text, NULL, NULL)) {
+        (void)!ph_mapping_list(accounts, ph_op_address(op, user), note_mapping, &has_forward, NULL);
+    }
+    return has_forward &&
+           ph_bytes_eq(ph_bytes_str(or_empty(route->place[0])), ph_term_holder(user, &op->arena));
+}
+
 /* Reports whether ITEM, which was read for USER, opens the account or gets its mail now. */
 static bool is_in_effect(struct ph_operation *op, struct ph_id user, const struct ph_access_item *item)
 {
@@ -49,9 +68,8 @@ static bool is_in_effect(struct ph_operation *op, struct ph_id user, const struc
         return ph_bytes_eq(ph_policy_journal(accounts, item->author, user, address, &op->arena), item->value);
     case PH_RULE_DEPUTY:
         return ph_deputation_find(ph_deputies_of(accounts, user, &op->arena), ph_op_id_of(op, party)) != NULL;
-    case PH_RULE_ROUTE:
-        return ph_bytes_eq(ph_bytes_str(item->of),
-                           address); /* that of a domain covers only its unknown users */
+    case PH_RULE_ROUTE: /* that of a domain covers only its unknown users */
+        return ph_bytes_eq(ph_bytes_str(item->of), address) && !is_overridden(op, user, item);
     case PH_RULE_SEND_AS:
     case PH_RECORD_SHARES:
         return ph_domain_of(party).len == 0 || !ph_domains_are_apart(accounts, address, party);
@@ -119,13 +137,6 @@ static bool is_subaddress(const struct other_names *names, struct ph_bytes addre
 static int add_subaddress_target(const struct ph_mapping *mapping, void *ctx)
 {
     return is_subaddress(ctx, mapping->source) ? add_other_target(mapping, ctx) : PH_OK;
-}
-
-static int note_mapping(const struct ph_mapping *mapping, void *ctx)
-{
-    (void)mapping;
-    *(bool *)ctx = true;
-    return PH_OK;
 }
 
 static struct ph_bytes local_part_of(struct ph_bytes address)

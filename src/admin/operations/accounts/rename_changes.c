@@ -282,11 +282,51 @@ static int compare(const struct comparison *c)
     return keeps_domain ? PH_OK : compare_domains(c);
 }
 
+struct ending_aliases {
+    struct ph_operation *op;
+    json_t *texts;
+};
+
+static int add_ending_alias(const struct ph_mapping *mapping, void *ctx)
+{
+    const struct ending_aliases *ending = ctx;
+    struct ph_arena *arena = &ending->op->arena;
+    const char *text = ph_arena_printf(arena, "alias %s to %s", ph_arena_strdup(arena, mapping->source),
+                                       ph_arena_strdup(arena, mapping->target));
+    json_array_append_new(ending->texts, ph_op_string(ph_bytes_str(text)));
+    return PH_OK;
+}
+
+/* Adds to TEXTS the aliases and routes that end when a user gives up ADDRESS. */
+static int add_subaddresses(struct ph_operation *op, struct ph_bytes address, json_t *texts)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    size_t count = 0;
+    const struct ph_id *ids =
+        ph_ids_attached(ph_accounts_states(accounts), ph_user_id(accounts, address), &op->arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_bytes name = ph_user_name(accounts, ids[i]);
+        if (!ph_op_covers(op->request, name)) {
+            continue;
+        }
+        PH_TRY(
+            ph_mapping_list(accounts, name, add_ending_alias, &(struct ending_aliases){op, texts}, op->err));
+        if (ph_rule_get(accounts, PH_RULE_ROUTE, ph_term_holder(ids[i], &op->arena), PH_BYTES(""), &op->arena)
+                .len > 0) {
+            const char *text = ph_arena_printf(&op->arena, "route of %s", ph_arena_strdup(&op->arena, name));
+            json_array_append_new(texts, ph_op_string(ph_bytes_str(text)));
+        }
+    }
+    return PH_OK;
+}
+
 int ph_op_report_rename(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to)
 {
     const struct comparison ending = {op, from, to, true, json_array()};
     const struct comparison beginning = {op, to, from, false, json_array()};
     int result = compare(&ending);
+    result =
+        result == PH_OK && ph_op_flag(op, "no-alias") ? add_subaddresses(op, from, ending.texts) : result;
     result = result == PH_OK ? compare(&beginning) : result;
     ph_op_put_list(op, "ending", "These end with the rename:", ending.texts);
     ph_op_put_list(op, "beginning", "These begin with the rename:", beginning.texts);
