@@ -3,12 +3,12 @@
 
 import contextlib
 import datetime
-import sqlite3
 
 import pytest
 
 from support import logins, push_service, support_login
 from support.jmap import Jmap
+from support.lockdown import lock_down_without_the_sweep, states
 from support.logins import DENIED, OK
 from support.mirror import pair
 from support.provisioning import apply
@@ -82,7 +82,7 @@ def test_automatic_replies_stay_off(stack):
         assert site.receive(user) == 250
     site.flush()
     assert site.relay.received == [] and "Buy this" in site.run("vacation", "show", BOB)
-    assert [[one["active"] for one in site.json("sieve", "list", user)] for user in (ANN, CY)] == [[False], [True]]
+    assert [[one["active"] for one in site.json("sieve", "list", user)] for user in (ANN, CY)] == [[False], [False]]
 
 
 def test_a_mirror_keeps_a_lockdown(stack):
@@ -177,29 +177,6 @@ def test_an_authenticator_app_is_held_until_it_is_reviewed(stack):
     assert site.json("user", "review", ANN, "--keep", "second_factor") == {"held": [], "kept": app}
     assert signs_in(totp(secret, 1)) and not signs_in(codes[0])
     assert "Nothing is held" in site.run("user", "review", ANN)
-
-
-def store_of(site):
-    return contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db", timeout=60))
-
-
-def states(site, letter):
-    """Returns the stored rows of one kind of account/records.def."""
-    with store_of(site) as store:
-        return store.execute("SELECT * FROM annotation WHERE key LIKE ?", [f"{letter}/%"]).fetchall()
-
-
-def lock_down_without_the_sweep(site, user):
-    """Leaves the store as it was, with only the row of the new epoch added. The user is not even suspended."""
-    site.server.stop()
-    with store_of(site) as store, contextlib.closing(sqlite3.connect(":memory:")) as before:
-        store.backup(before)
-        site.run("user", "lockdown", user)
-        [epoch] = states(site, "4")
-        before.backup(store)
-        with store:
-            store.execute(f"INSERT INTO annotation VALUES ({', '.join('?' * len(epoch))})", epoch)
-    site.server.start()
 
 
 @pytest.mark.unencrypted

@@ -117,7 +117,7 @@ def test_a_stolen_account_gets_no_redirect_back(site, selection):
     assert (f"not restored: forward to thief@example.net: {ANN} has been locked down since" in report) == is_domain
     assert (scripts(), targets(site, ANN), targets(site, INFO)) == ({"main": False}, [], [ANN] if is_domain else [])
 
-    # A lockdown before the backup changes nothing.
+    # After a lockdown before the backup, the scripts come back and wait for a review.
     site.server.cli("sieve", "put", ANN, "evil", stdin=b'redirect "home@example.net";')
     site.run("sieve", "activate", ANN, "main")
     site.run("backup", site.backups / "later")
@@ -125,7 +125,8 @@ def test_a_stolen_account_gets_no_redirect_back(site, selection):
     for name in ("evil", "main"):
         site.run("sieve", "delete", ANN, name)
     result = site.server.cli("restore", site.backups / "later", *selection)
-    assert b'Sieve script "main" restored and activated' in result.stdout
+    assert b"wait for `user review`" in result.stderr and scripts() == {"evil": False, "main": False}
+    assert site.json("user", "review", ANN, "--keep", "all")["kept"] == [{"kind": "scripts", "name": "main"}]
     assert re.findall(rb'the script "(\w+)" sends mail elsewhere', result.stderr) == [b"evil"]
     assert scripts() == {"evil": False, "main": True}
 

@@ -58,6 +58,18 @@ def test_rights_granted_through_james_apply_on_both(james, posthouse, user, crea
             client.append(name, MESSAGE)
 
 
+def test_a_lockdown_removes_the_rights_that_james_gives(james, posthouse, user):
+    reader = new_user(james, posthouse)
+    with login(james, user.name) as owner:
+        owner.command(b"SETACL INBOX %s lr" % reader.name.encode())
+    posthouse.cli("user", "lockdown", user.name)
+    posthouse.end_lockdown(user.name, "another-password")
+    for server in james, posthouse:
+        with login(server, user.name, "another-password") as owner:
+            owner.command(b"GETACL INBOX")
+            assert reader.name.encode() not in owner.lines[0].words
+
+
 def test_posthouse_refuses_to_change_rights(james, posthouse, user):
     reader = new_user(james, posthouse)
     with login(posthouse, user.name) as owner, pytest.raises(Refused, match="James"):

@@ -93,7 +93,7 @@ def test_nothing_automatic_leaves_for_a_suspended_owner(site):
     forward(site, BEA, SLOW)
     assert receive(site, BEA, "before") == OK
     assert outside(site) == [(STRANGER, "Auto: before")]
-    assert site.json("user", "lockdown", BEA)["held_messages"] == 1
+    assert site.json("user", "lockdown", BEA)["returned_messages"] == 1
     site.run("vacation", "set", BEA, stdin=b"Away again.")
     site.run("user", "leave", BEN, "--forward", PARTNER)
     assert receive(site, BEA, "after", sender=HOME) == receive(site, BEN, "for the leaver") == OK
@@ -119,11 +119,10 @@ def test_a_held_forward_is_not_the_only_copy(site):
     site.settle("deferred", "held")
     assert held(site) == [(BEA, "limit", 1)] * 2 and site.inbox(BEA) == ["fourth", "third"]
 
-    own, *incoming = (item["id"] for item in site.queue())
-    warning = site.json("user", "lockdown", BEA)["warning"]
-    assert f"(4: {' '.join(incoming)})" in warning and own not in warning
-    site.run(*re.search("`posthouse (.*)`", warning)[1].split())
-    assert [item["id"] for item in site.queue()] == incoming
+    own = site.queue()[0]["id"]
+    result = site.json("user", "lockdown", BEA)
+    assert (result["held_messages"], result["returned_messages"]) == (1, 4)
+    assert [item["id"] for item in site.queue()] == [own] and site.inbox(BEA) == ["first", "fourth", "second", "third"]
 
 
 def test_a_journal_follows_a_rename(site):

@@ -470,6 +470,19 @@ static int restore_mail(struct account *a)
     return result == PH_OK ? noted : result;
 }
 
+/* A restore approves nothing (account/epoch.h). */
+static int name_review(const struct account *a)
+{
+    struct ph_restore_holder holder = {0};
+    PH_TRY(ph_restore_locate(a->r, "key", a->live_key, &holder));
+    if (holder.lockdown_s != 0) {
+        ph_restore_warn(
+            a->r, a->user,
+            "the account was once locked down, so restored forwards, scripts, shares and rules wait for `user review`");
+    }
+    return PH_OK;
+}
+
 static int restore_content(struct account *a)
 {
     struct ph_restore *r = a->r;
@@ -484,7 +497,8 @@ static int restore_content(struct account *a)
     PH_TRY(a->is_missing ? ph_restore_auto_reply(r, a->backup_user) : PH_OK);
     PH_TRY(restore_mail(a));
     PH_TRY(ph_restore_special_uses(r, a->backup_user));
-    return restore_scripts(a);
+    PH_TRY(restore_scripts(a));
+    return name_review(a);
 }
 
 int ph_restore_account(struct ph_restore *r, const char *name)

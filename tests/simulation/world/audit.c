@@ -404,6 +404,19 @@ static void replace_person(struct account *account, size_t index)
     }
 }
 
+/* Mail from before a lockdown needs its id. */
+static void release_all(unsigned server)
+{
+    (void)sim_admin_event(sim_begin((struct sim_event){SIM_COMMAND, "queue release --all", .server = server}),
+                          NULL);
+    const json_t *held = sim_admin(server, "queue list --state held", NULL).items;
+    for (size_t i = 0; i < json_array_size(held); i++) {
+        (void)sim_admin(server,
+                        sim_printf("queue release %s", ph_json_text_or_empty(json_array_get(held, i), "id")),
+                        NULL);
+    }
+}
+
 void sim_audit(void)
 {
     sim_await_calm();
@@ -413,8 +426,7 @@ void sim_audit(void)
     sim_list_queue((unsigned)(sim_settings.schedule % sim_settings.servers));
     sim_resume_destinations();
     for (unsigned server = 0; server < 2; server++) {
-        (void)sim_admin_event(
-            sim_begin((struct sim_event){SIM_COMMAND, "queue release --all", .server = server}), NULL);
+        release_all(server);
     }
     await_completion();
     sim_sleep(SIM_GRACE); /* a leap would interrupt the deliveries that have just been released */

@@ -14,6 +14,19 @@ static bool may_send(sim_set person, const struct sim_event *during)
            sim_values(SIM_EXISTS, "", person, during) != SIM_ON;
 }
 
+/* A lockdown gives the user the mail that still waits for their forward or redirect. */
+static bool may_get_back(sim_set person, const struct sim_event *origin)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (sim_starts(event->text, "user lockdown") && event->outcome != SIM_REFUSED &&
+            (event->people & person) != 0 && event->in_force > origin->start) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A suspended user keeps the mail that they would forward. */
 static void add_person(struct sim_recipients *to, sim_set person, const struct sim_event *origin)
 {
@@ -31,6 +44,10 @@ static void add_person(struct sim_recipients *to, sim_set person, const struct s
     to->is_certain &= !sends_on || sim_is_one(suspended);
     to->possible |= (forwards & SIM_OFF) != 0 || (suspended & SIM_ON) != 0 ? person : 0;
     to->possible |= sends_on && may_send(person, origin) ? SIM_OUTSIDE : 0;
+    if (sends_on && may_get_back(person, origin)) {
+        to->is_certain = false;
+        to->possible |= person;
+    }
     to->addressed |= person;
     to->forwarders |= sends_on ? person : 0;
 }

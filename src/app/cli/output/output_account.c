@@ -54,6 +54,8 @@ void ph_output_account(FILE *out, bool is_terminal, const json_t *result, const 
     json_t *held = json_object_get(result, "held_messages");
     const json_t *stopped =
         notice == NULL ? NULL : json_object_get(result, "redirects"); /* `user show` has no notice */
+    const json_t *shares = notice == NULL ? NULL : json_object_get(result, "shares");
+    json_t *returned = json_object_get(result, "returned_messages");
     const json_t *replies = json_object_get(result, "auto_replies");
     const char *name;
     json_t *value;
@@ -64,8 +66,9 @@ void ph_output_account(FILE *out, bool is_terminal, const json_t *result, const 
     json_object_foreach((json_t *)result, name, value)
     {
         const bool is_empty = json_is_null(value) || (json_is_object(value) && json_object_size(value) == 0);
-        if (is_empty || value == held || value == stopped || value == replies ||
-            strcmp(name, "notice") == 0 || strcmp(name, "warning") == 0 || strcmp(name, "ended_links") == 0) {
+        if (is_empty || value == held || value == stopped || value == replies || value == shares ||
+            value == returned || strcmp(name, "notice") == 0 || strcmp(name, "warning") == 0 ||
+            strcmp(name, "ended_links") == 0) {
             continue;
         }
         const size_t count = json_is_array(value) ? json_array_size(value) : 1;
@@ -81,6 +84,14 @@ void ph_output_account(FILE *out, bool is_terminal, const json_t *result, const 
     for (size_t i = 0; i < json_array_size(replies); i++) {
         fputs(i == 0 ? "Automatic replies and their scripts are kept but turned off:\n" : "", out);
         print_line(out, false, "auto_replies", json_array_get(replies, i));
+    }
+    for (size_t i = 0; i < json_array_size(shares); i++) {
+        fputs(i == 0 ? "Shares that are turned off:\n" : "", out);
+        print_line(out, false, "shares", json_array_get(shares, i));
+    }
+    if (returned != NULL) {
+        fputs("Queued forwards and redirects that go to the user's mailbox instead:\n", out);
+        print_line(out, false, "returned_messages", returned);
     }
     if (held != NULL) {
         fputs("Kept in the outbound queue until `queue delete` or `queue release`:\n", out);

@@ -1,0 +1,276 @@
+# SPDX-License-Identifier: Apache-2.0
+"""After a lockdown, nothing that the user has set up acts until it is stored again or reviewed, whether or not it was removed."""
+
+import contextlib
+import imaplib
+
+import pytest
+
+from support.jmap import Jmap
+from support.lockdown import lock_down_without_the_sweep
+from support.managesieve import ManageSieve, literal
+from support.process import until
+from support.self_service import Page
+from support.site import DOMAIN, PASSWORD, SLOW, STRANGER, Site
+
+ANN, BOB, CY, TEAM = (f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy", "team"))
+THIEF, NEW = "thief@example.net", "another long password"
+
+pytestmark = pytest.mark.unencrypted
+
+
+@pytest.fixture
+def site():
+    with contextlib.ExitStack() as stack:
+        made = Site(stack, {"jmap": {"url": "https://mail.example.org"}})
+        made.add(ANN, BOB, CY)
+        yield made
+
+
+def swept(site):
+    site.run("user", "lockdown", ANN)
+    site.server.end_lockdown(ANN, NEW)
+
+
+def unswept(site):
+    lock_down_without_the_sweep(site, ANN)
+    site.server.user_passwd(ANN, NEW)
+
+
+both_ways = pytest.mark.parametrize("lock_down", [swept, unswept])
+
+
+def held(site):
+    return [(one["kind"], one["name"]) for one in site.json("user", "review", ANN)["held"]]
+
+
+def keep(site, kind):
+    assert site.json("user", "review", ANN, "--keep", kind)["kept"]
+
+
+@contextlib.contextmanager
+def imap(site, user, password=PASSWORD):
+    with imaplib.IMAP4(*site.server.address("imap", "none"), timeout=120) as client:
+        client.login(user, password)
+        yield client
+
+
+def shared_names(client):
+    lines = [line.decode() for line in client.list()[1] if b"Other Users" in line and b"\\Noselect" not in line]
+    return sorted(line.split(' "." ')[1] for line in lines)
+
+
+def sees(site, user):
+    """Returns the last levels of the other users' mailboxes."""
+    with imap(site, user) as client:
+        return [name.strip('"').rpartition(".")[2] for name in shared_names(client)]
+
+
+@both_ways
+def test_shares_are_held_one_by_one(site, lock_down):
+    site.run("alias", "add", TEAM, CY, "--type", "group")
+    for name in ("Plans", "Public"):
+        site.run("mailbox", "create", ANN, name)
+    for share in (f"INBOX {BOB} lrswi", f"Plans group={TEAM} lr", "Public anyone lr", f"-- Public -{CY} lr"):
+        site.run("mailbox", "grant", ANN, *share.split())
+    site.run("mailbox", "grant", BOB, "INBOX", ANN, "lr")
+    assert (sees(site, BOB), sees(site, CY)) == (["INBOX", "Public"], ["Plans"])
+    lock_down(site)
+    assert sees(site, BOB) == sees(site, CY) == site.json("user", "show", ANN)["shares"] == []
+    assert sorted(held(site)) == [("shares", f"INBOX with {BOB} (lrswi)"), ("shares", f"Plans with group={TEAM} (lr)"),
+                                  ("shares", "Public with anyone (lr)")]
+    with imap(site, ANN, NEW) as client:
+        assert BOB.encode() not in client.getacl("INBOX")[1][0] and len(shared_names(client)) == 1
+        assert client.create("Plans.Later")[0] == client.setacl("INBOX", BOB, "+lr")[0] == "OK"
+    assert site.json("user", "show", ANN)["shares"][0] == {"mailbox": "INBOX", "with": BOB, "rights": "lr"}
+    assert (sees(site, BOB), sees(site, CY)) == (["INBOX"], [])
+
+    keep(site, "shares")
+    with imap(site, ANN, NEW) as client:
+        assert client.create("Plans.Next")[0] == client.rename("Plans", "Work")[0] == "OK"
+    assert (sees(site, BOB), sees(site, CY), held(site)) == (["INBOX", "Public"], ["Work", "Next"], [])
+    site.run("user", "lockdown", ANN)
+    assert sees(site, BOB) == sees(site, CY) == []
+
+
+def test_an_open_session_loses_a_share(site):
+    site.run("mailbox", "grant", ANN, "INBOX", BOB, "lr")
+    assert site.receive(ANN) == 250
+    with imap(site, BOB) as client:
+        assert client.select(shared_names(client)[0], readonly=True)[0] == "OK"
+        assert site.run("user", "lockdown", ANN).endswith(f"turned off:\nshares        mailbox: INBOX, with: {BOB}, rights: lr\n")
+        assert site.receive(ANN, "secret") == 250
+        try:
+            status, data = client.fetch("1:*", "(BODY.PEEK[])")
+        except imaplib.IMAP4.error as error:
+            status, data = "NO", error
+        assert status == "NO" and "secret" not in str(data)
+
+
+@both_ways
+def test_a_script_is_held_until_it_is_activated(site, lock_down):
+    def active():
+        return [one["name"] for one in site.json("sieve", "list", ANN) if one["active"]]
+
+    site.put_script(ANN, "discard;")
+    assert site.receive(ANN, "lost") == 250
+    lock_down(site)
+    assert site.receive(ANN, "bank") == 250
+    assert (site.inbox(ANN), active(), held(site)) == (["bank"], [], [("scripts", "rules")])
+    with ManageSieve(site.server.address("managesieve", "none")) as sieve:
+        assert sieve.authenticate(ANN, NEW).startswith(b"OK")
+        assert sieve.ok(b"LISTSCRIPTS") == [b'"rules"']
+        sieve.put(b"rules", b"discard; stop;")
+        assert active() == []
+        sieve.ok(b"SETACTIVE", literal(b"rules"))
+        sieve.put(b"rules", b'if header :is "subject" "spam" { discard; }')
+        sieve.ok(b"RENAMESCRIPT", literal(b"rules"), literal(b"mine"))
+    assert site.receive(ANN, "spam") == site.receive(ANN, "ham") == 250
+    assert (site.inbox(ANN), active(), held(site)) == (["bank", "ham"], ["mine"], [])
+
+    site.run("user", "lockdown", ANN)
+    assert site.receive(ANN, "spam") == 250
+    keep(site, "scripts")
+    assert site.receive(ANN, "spam") == 250 and site.inbox(ANN) == ["bank", "ham", "spam"]
+    site.run("user", "lockdown", ANN)
+    site.run("sieve", "delete", ANN, "mine")
+    assert site.json("sieve", "list", ANN) == held(site) == []
+
+
+@both_ways
+def test_only_the_users_own_sender_rules_are_held(site, lock_down):
+    def patterns(password):
+        return [rule["pattern"] for rule in Page(site.server).sign_in(ANN, password).call("GET", "senders")["rules"]]
+
+    Page(site.server).sign_in(ANN).call("POST", "senders", {"pattern": STRANGER, "block": True})
+    site.run("sender", "block", "pest.example", "--user", ANN)
+    assert site.receive(ANN) == 550
+    lock_down(site)
+    assert site.receive(ANN) == 250 and site.send("x@pest.example", [ANN], b"\r\n").startswith("550")
+    assert held(site) == [("sender", f"{STRANGER} (block)")] and patterns(NEW) == ["pest.example"]
+    assert [rule.get("state") for rule in site.json("sender", "list", "--user", ANN)] == [None, "held"]
+    Page(site.server).sign_in(ANN, NEW).call("POST", "senders", {"pattern": STRANGER, "block": True})
+    assert site.receive(ANN) == 550 and held(site) == []
+
+
+@both_ways
+def test_forwards_and_replies_act_once_they_are_stored_again(site, lock_down):
+    def set_up(target):
+        site.server.alias_add(ANN, target, "forward")
+        site.run("vacation", "set", ANN, "--subject", "Away", stdin=b"Text")
+
+    site.server.alias_add(ANN, THIEF, "forward")
+    set_up("home@example.net")
+    lock_down(site)
+    assert site.receive(ANN, "first") == 250
+    site.flush()
+    shown = site.json("user", "show", ANN)
+    assert (site.inbox(ANN), site.relay.received, shown["forwards"], shown["vacation"]) == (["first"], [], [], False)
+    assert THIEF not in site.run("alias", "list") + site.run("dump")
+    assert [kind for kind, _ in held(site)] == (["forwards", "forwards", "vacation"] if lock_down is unswept else [])
+    set_up("home@example.net")
+    assert site.receive(ANN, "second") == 250
+    site.flush()
+    assert sorted(site.relay.received) == [("home@example.net", "second"), (STRANGER, "Away")]
+    site.run("user", "lockdown", ANN)
+    assert held(site) == []
+
+
+@both_ways
+def test_grants_to_the_user_end(site, lock_down):
+    def reach():
+        with imap(site, ANN, NEW) as client:
+            return len(shared_names(client)) > 0, site.submit(ANN, THIEF, "hello", NEW, CY) == 250
+
+    site.run("deputy", "add", BOB, ANN)
+    site.run("send-as", "grant", CY, ANN)
+    lock_down(site)
+    assert reach() == (False, False)
+    assert [kind for kind, _ in held(site)] == (["send-as", "deputy"] if lock_down is unswept else [])
+    site.run("deputy", "add", BOB, ANN)
+    assert reach() == (True, False)
+    site.run("send-as", "grant", CY, ANN)
+    assert reach() == (True, True)
+
+
+@both_ways
+def test_an_identity_loses_its_addresses(site, lock_down):
+    def call(method, password=NEW, **arguments):
+        with Jmap(site.server.address("jmap", "none"), ANN, password) as jmap:
+            return jmap.call(method, **arguments)
+
+    def identity():
+        [one] = call("Identity/get")["list"]
+        return one["name"], one["bcc"], one["replyTo"]
+
+    call("Identity/set", PASSWORD, update={"self": {"name": "Ann", "bcc": [{"email": THIEF}], "replyTo": [{"email": THIEF}]}})
+    lock_down(site)
+    assert identity() == ("Ann", None, None)
+    assert held(site) == ([("identities", f"bcc {THIEF}, replyTo {THIEF}")] if lock_down is unswept else [])
+    call("Identity/set", update={"self": {"bcc": [{"email": BOB}]}})
+    assert identity() == ("Ann", [{"email": BOB}], None) and held(site) == []
+
+
+def test_a_restore_approves_nothing(site):
+    site.run("mailbox", "create", ANN, "Plans")
+    site.run("mailbox", "grant", ANN, "Plans", BOB, "lr")
+    site.put_script(ANN, "discard;")
+    site.run("backup", site.backups / "before")
+    swept(site)
+    site.run("mailbox", "delete", ANN, "Plans", "--yes")
+    site.run("sieve", "delete", ANN, "rules")
+    assert b"wait for `user review`" in site.server.cli("restore", site.backups / "before", "--domain", DOMAIN).stderr
+    assert site.receive(ANN) == 250 and site.inbox(ANN) == ["hello"] and sees(site, BOB) == []
+    assert held(site) == [("shares", f"Plans with {BOB} (lr)")]
+
+
+@both_ways
+@pytest.mark.parametrize("script, keeps_copy", [(None, False), (None, True), (f'redirect "{SLOW}";', False),
+                                                (f'redirect "{SLOW}"; keep;', True)])
+def test_mail_that_waits_for_a_forward_goes_to_the_user(site, lock_down, script, keeps_copy):
+    if script:
+        site.put_script(ANN, script)
+    else:
+        for target in [SLOW, ANN] if keeps_copy else [SLOW]:
+            site.server.alias_add(ANN, target, "forward")
+    assert site.receive(ANN, "bank") == 250
+    site.settle("deferred")
+    assert site.inbox(ANN) == ["bank"] * keeps_copy
+    lock_down(site)
+    site.relay.slow_reply = "250 ok"
+    site.run("queue", "retry", "--all")
+    site.settle()
+    assert site.inbox(ANN) == ["bank"] and site.relay.received == []
+
+
+@both_ways
+def test_queued_mail_needs_its_id_or_its_user(site, lock_down):
+    def sent():
+        site.settle("held", "scheduled")
+        return sorted(subject for _, subject in site.relay.received)
+
+    for user, subject in ((ANN, "one"), (ANN, "two"), (BOB, "other")):
+        assert site.submit(user, SLOW, subject) == 250
+    site.settle("deferred")
+    site.schedule(ANN, THIEF, "later", 3600)
+    first = site.queue()[0]["id"]
+    lock_down(site)
+    site.run("queue", "hold", "--user", BOB)
+    site.relay.slow_reply = "250 ok"
+    site.run("queue", "retry", "--all")
+    until(lambda: [item["hold"] for item in site.queue("--state", "held")].count("account") >= 2)
+    site.run("queue", "hold", "--all")
+    for selection in (["--domain", "example.net"], ["--all"], ["--sender", ANN]):
+        assert b"from before a lockdown not released: 3" in site.server.cli("queue", "release", *selection).stderr
+    assert sent() == ["other"]
+    assert site.submit(ANN, SLOW, "new", NEW) == 250 and sent() == ["new", "other"]
+    site.run("queue", "release", first)
+    assert sent() == ["new", "one", "other"]
+
+    site.relay.slow_reply = "451 4.3.0 later"
+    site.run("queue", "release", "--user", ANN)
+    site.settle("deferred", "scheduled")
+    site.server.restart()
+    site.relay.slow_reply = "250 ok"
+    site.run("queue", "retry", "--all")
+    assert sent() == ["new", "one", "other", "two"]
