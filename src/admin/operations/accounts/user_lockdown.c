@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `user lockdown` starts an epoch of a stolen account (account/epoch.h), and `user review` approves what is to act in it. */
 #include "account/epoch.h"
+#include "admin/account/held_items.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/accounts/rename_changes.h"
 #include "auth/credential/second_factor.h"
@@ -50,17 +51,27 @@ int ph_op_user_review(struct ph_operation *op)
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_id user = {0};
     struct ph_bytes keep = {0};
+    struct ph_held_items held = {0};
     bool has_factor = false;
     PH_TRY(ph_op_text_or(op, "keep", PH_BYTES(""), &keep));
     PH_TRY(check_kind(op, keep));
     PH_TRY(ph_account_learn_changes(op->admin, op->err));
     PH_TRY(ph_op_settled_user(op, &user));
+    PH_TRY(ph_held_items_list(op->admin, user, &op->arena, &held, op->err));
     json_object_update_new(op->result, json_pack("{s:[], s:[]}", "held", "kept"));
     const bool keeps_factor = selects(keep, PH_ACCOUNT_SECOND_FACTOR);
     PH_TRY(ph_second_factor_review(accounts, user, keeps_factor, &has_factor, op->err));
     if (has_factor) {
         put_item(op, keeps_factor, PH_ACCOUNT_SECOND_FACTOR, PH_BYTES("authenticator app"));
     }
-    ph_op_add_notice(op, !has_factor ? "Nothing is held." : NULL);
+    for (size_t i = 0; i < held.count; i++) {
+        const struct ph_held_item *one = &held.items[i];
+        const bool is_kept = selects(keep, one->kind);
+        if (is_kept) {
+            PH_TRY(ph_epoch_approve(ph_accounts_states(accounts), user, one->kind, one->item, op->err));
+        }
+        put_item(op, is_kept, one->kind, one->name);
+    }
+    ph_op_add_notice(op, held.count == 0 && !has_factor ? "Nothing is held." : NULL);
     return PH_OK;
 }
