@@ -7,6 +7,7 @@ import json
 import pathlib
 import re
 import smtplib
+import statistics
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -21,7 +22,7 @@ from support.provisioning import apply
 from support.self_service import Page
 from support.site import PASSWORD, SLOW, STRANGER, letter
 from support.slow_script import slow_script
-from support.tenures import AL, AMY, BEA, OUTSIDE, make_site
+from support.tenures import AL, AMY, BEA, BEN, OUTSIDE, make_site
 
 DEAD = "dead@example.net"
 
@@ -151,6 +152,28 @@ def test_the_limit_of_a_customers_sender_rules_holds_under_parallel_requests(mak
         statuses = sorted(pool.map(lambda number: block(site.acme, "acme.test", number), range(20)))
     assert statuses == [200] * 5 + [409] * 15
     assert block(site.bank, "bank.test", 0) == 200
+
+
+def test_the_grants_of_one_customer_do_not_slow_the_requests_of_another(make):
+    site = make()
+    path = f"/policy/send-as/{BEA}"
+
+    def cpu_ns():
+        return sum(int(one.read_text().split()[0]) for one in pathlib.Path(f"/proc/{site.server.process.pid}/task").glob("*/schedstat"))
+
+    def costs():
+        spent = {"PUT": [], "GET": [], "DELETE": []}
+        for _ in range(15):
+            for method, samples in spent.items():
+                before = cpu_ns()
+                assert site.bank.status(method, path if method == "GET" else f"{path}/{BEN}") == 200
+                samples.append(cpu_ns() - before)
+        return {method: statistics.median(samples) for method, samples in spent.items()}
+
+    alone = costs()
+    apply(site.server, json.dumps({"rules": {"send-as": [{"address": f"a{number}@acme.test", "user": AL} for number in range(2500)]}}))
+    beside = costs()
+    assert all(beside[method] < 2 * alone[method] for method in alone), (alone, beside)
 
 
 def test_the_share_of_the_queue_holds_under_parallel_submissions(make):
