@@ -192,10 +192,10 @@ def test_pruning_keeps_what_users_have_set():
         server.cli("user", "rename", BOB, CAT)
         text = dump(server)
         assert yaml.safe_load(text)["forwards"] == {} and "example.net" not in text
-        server.alias_add(USER, "nobody@example.org", "forward")
+        server.alias_add(USER, "cat+site@example.org", "forward")
         server.cli("sender", "block", "example.com", "--user", USER)
         assert commands(server, text, "--prune") == [
-            f"sender remove example.com --user {USER}", f"alias remove {USER} nobody@example.org --type forward"]
+            f"sender remove example.com --user {USER}", f"alias remove {USER} cat+site@example.org --type forward"]
 
 
 def test_renames_leavers_and_lockdowns_survive_an_outdated_file(offline):

@@ -249,7 +249,7 @@ def test_warnings(site):
     assert site.cli("user", "passwd", "ida@example.org", "--password-stdin", stdin=b"12345678").stderr == b""
     assert b"nothing to import" in site.cli("user", "import", "-").stderr
     assert "shorter" in run_import(site, "user", "jon@example.org:{PLAIN}a")[1][1]
-    result = site.cli("alias", "add", "a@example.org", "typo@example.org")
-    assert b"warning: typo@example.org does not exist" in result.stderr
+    result = site.cli("alias", "add", "a@example.org", "typo@example.org", check=False)
+    assert result.returncode == 67 and b"typo@example.org does not exist" in result.stderr
     assert site.cli("alias", "add", "b@example.org", "Ida+tag@example.org").stderr == b""
     assert site.cli("alias", "add", "c@example.org", "b@example.org").stderr == b""

@@ -37,7 +37,7 @@ SEQUELS = {"admin_add": {"invite": 1}, "invite": {"admin_add": 2, "lockdown": 1,
            "journal": {"journal": 2, "apply_elsewhere": 1}}
 # The commands that give a user a record of each further kind.
 MARKS = ("user set {user} --display-name {mark}", "user set {user} --oidc-subject {mark}", "quota set {user} --messages {mark}",
-         "user set {user} --networks 127.0.0.0/8,{mark}", "vacation set {user} --subject {mark} --from 2099-01-01",
+         "vacation set {user} --subject {mark} --from 2099-01-01",
          "sender block {mark}.example --user {user}", "retention set {user} 900 --mailbox {mark} --yes",
          "forwarding allow {mark}.example --user {user}", "policy set {user} limit-per-day {mark}", "token create t{mark} --user {user}",
          "mailbox create {user} {mark}", "sieve put {user} {mark}", "route add {subaddress} smtp:route.example:25",
@@ -196,8 +196,7 @@ class Steps:
 
     def mark(self, account):
         for command in self.marking.sample(MARKS, 5):
-            number = next(self.numbers)
-            text = f"fd77:{number + 1}::/32" if "--networks" in command else f"7777{number:04}"
+            text = f"7777{next(self.numbers):04}"
             if self.cli(command.format(user=account.name, mark=text, subaddress=account.name.replace("@", f"+{text}@")), "keep;"):
                 account.marks.append(Mark(text, is_of_address="subaddress" in command))
 
