@@ -206,7 +206,7 @@ def test_the_epoch_alone_ends_all_access(stack):
                 *(works(site, link) for link in links), support_login.login(server, ANN, BOB) == OK,
                 site.json("user", "show", ANN)["push"] != [], ANN in site.run("admin", "list")]
 
-    assert all(what_works())
+    assert what_works() == [True] * 11
     assert {kind for kind, _ in access(site, ANN)} == {
         "password", "app password", "token", "link", "support grant", "push subscription", "JMAP identity", "forward", "share", "deputy",
         "send-as", "Sieve redirect", "OIDC provider"}
