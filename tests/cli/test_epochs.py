@@ -8,6 +8,7 @@ import pytest
 
 from support.jmap import Jmap
 from support.lockdown import lock_down_without_the_sweep
+from support.mail_path import OK, receive
 from support.managesieve import ManageSieve, literal
 from support.process import until
 from support.self_service import Page
@@ -76,7 +77,8 @@ def test_shares_are_held_one_by_one(site, lock_down):
     site.run("mailbox", "grant", BOB, "INBOX", ANN, "lr")
     assert (sees(site, BOB), sees(site, CY)) == (["INBOX", "Public"], ["Plans"])
     lock_down(site)
-    assert sees(site, BOB) == sees(site, CY) == site.json("user", "show", ANN)["shares"] == []
+    assert sees(site, BOB) == sees(site, CY) == []
+    assert [one["with"] for one in site.json("user", "show", ANN)["shares"]] == [f"-{CY}"]
     assert sorted(held(site)) == [("shares", f"INBOX with {BOB} (lrswi)"), ("shares", f"Plans with group={TEAM} (lr)"),
                                   ("shares", "Public with anyone (lr)")]
     with imap(site, ANN, NEW) as client:
@@ -162,14 +164,14 @@ def test_forwards_and_replies_act_once_they_are_stored_again(site, lock_down):
     site.server.alias_add(ANN, THIEF, "forward")
     set_up("home@example.net")
     lock_down(site)
-    assert site.receive(ANN, "first") == 250
+    assert receive(site, ANN, "first") == OK
     site.flush()
     shown = site.json("user", "show", ANN)
     assert (site.inbox(ANN), site.relay.received, shown["forwards"], shown["vacation"]) == (["first"], [], [], False)
     assert THIEF not in site.run("alias", "list") + site.run("dump")
     assert [kind for kind, _ in held(site)] == (["forwards", "forwards", "vacation"] if lock_down is unswept else [])
     set_up("home@example.net")
-    assert site.receive(ANN, "second") == 250
+    assert receive(site, ANN, "second") == OK
     site.flush()
     assert sorted(site.relay.received) == [("home@example.net", "second"), (STRANGER, "Away")]
     site.run("user", "lockdown", ANN)

@@ -16,13 +16,11 @@ def states(site, letter):
 
 
 def lock_down_without_the_sweep(site, user):
-    """Leaves the store as it was, with only the row of the new epoch added. The user is not even suspended."""
+    """Gives the user the new epoch of another account, and changes nothing else of theirs. They are not even suspended."""
+    other = f"other-{user}"
+    site.add(other)
+    site.run("user", "lockdown", other)
     site.server.stop()
-    with store_of(site) as store, contextlib.closing(sqlite3.connect(":memory:")) as before:
-        store.backup(before)
-        site.run("user", "lockdown", user)
-        [epoch] = states(site, "4")
-        before.backup(store)
-        with store:
-            store.execute(f"INSERT INTO annotation VALUES ({', '.join('?' * len(epoch))})", epoch)
+    with store_of(site) as store, store:
+        assert store.execute("UPDATE annotation SET key = ? WHERE key = ?", [f"4/{user}", f"4/{other}"]).rowcount == 1
     site.server.start()
