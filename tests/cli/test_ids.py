@@ -87,22 +87,20 @@ def give_everything(site):
 
 
 def rows_of(site):
-    """Stops the server, and returns a (table, row) for all that is stored."""
-    site.server.stop()
+    """Returns a (table, row) for all that is stored, except the mark that each command renews."""
     with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as db:
         tables = [name for (name,) in db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")]
-        return {(table, row) for table in tables for row in db.execute(f"SELECT * FROM {table}")}
+        return {(table, row) for table in tables for row in db.execute(f"SELECT * FROM {table}") if row[0] != "site mark"}
 
 
 def test_a_rename_and_a_new_holder_change_no_other_row(site):
     give_everything(site)
-    site.flush()
+    site.server.stop()
     before = rows_of(site)
     site.run("user", "rename", OLD, NEW, "--no-alias")
     site.add(OLD)
     after = rows_of(site)
-    print(*sorted(map(repr, before - after)), "", *sorted(map(repr, after - before)), sep="\n")
-    assert before <= after
+    assert before - after == set()
     added = collections.defaultdict(set)
     for table, row in after - before:
         added[table].add(row)
@@ -198,9 +196,9 @@ def test_each_holder_sees_only_their_own_and_no_id_is_shown(site):
     with imap_of(site.server, FRIEND) as imap:
         shown["shares"] = imap.command(b'LIST "" *').decode()
     assert shared(NEW, "aardvark").decode() in shown["shares"] and shared(OLD, "zebra").decode() in shown["shares"]
-    lists = ("user list", "user export", "alias list", "token list", "send-as list", "deputy list", "sender list", "quota list",
+    lists = ("user list", "user export", "alias list", "token list", "send-as list", "deputy list", "sender list --all", "quota list",
              "hold list", "queue list", "dump", f"user show {FRIEND}", f"user show {HELPER}", "audit", f"trace --from {STRANGER}",
-             "admin list", "support list", "policy list", "retention list", "forwarding list", "poster list", "connection list",
+             "admin list", "support list", "policy list", "retention list", "forwarding list --all", "poster list", "connection list",
              f"mailbox rights {FRIEND} INBOX")
     for user in (OLD, NEW):
         site.session(user)
