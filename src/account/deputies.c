@@ -98,7 +98,8 @@ static struct ph_deputation *find_others(struct ph_accounts *accounts, struct ph
     for (struct ph_deputation **link = &search.first; *link != NULL;) {
         struct ph_deputation *item = *link;
         if (ph_id_is_current(states, item->user) &&
-            ph_epoch_allows(states, wants_deputies ? item->user : user, PH_RULE_DEPUTY, item->item) &&
+            ph_epoch_allows(states, user, PH_RULE_DEPUTY, item->item) &&
+            ph_epoch_allows(states, item->user, PH_RULE_DEPUTY, item->item) &&
             !ph_domains_are_apart(accounts, ph_id_address(states, item->user), ph_id_address(states, user))) {
             link = &item->next;
         } else {

@@ -196,6 +196,22 @@ def test_grants_to_the_user_end(site, lock_down):
 
 
 @both_ways
+def test_grants_on_the_account_are_held(site, lock_down):
+    def reach():
+        return sees(site, BOB) != [], site.submit(CY, THIEF, "hello", sender=ANN) == 250
+
+    site.run("deputy", "add", ANN, BOB)
+    site.run("send-as", "grant", ANN, CY)
+    assert reach() == (True, True)
+    lock_down(site)
+    assert reach() == (False, False) and held(site) == [("send-as", CY), ("deputy", f"{BOB} (write)")]
+    keep(site, "deputy")
+    assert reach() == (True, False)
+    site.run("send-as", "grant", ANN, CY)
+    assert reach() == (True, True) and held(site) == []
+
+
+@both_ways
 def test_an_identity_loses_its_addresses(site, lock_down):
     def call(method, password=NEW, **arguments):
         with Jmap(site.server.address("jmap", "none"), ANN, password) as jmap:

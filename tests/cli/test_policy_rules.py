@@ -134,6 +134,8 @@ def test_the_end_of_access_revokes_send_as(site, command):
     if command == "leave":
         assert "journal" in site.refusal("user", "leave", ANN)
     assert rules_in(site.json("user", command, ANN, *["--force"] * (command == "leave"))) == {"send_as": [INFO]}
+    if command == "lockdown":
+        assert site.json("user", "review", ANN, "--keep", "all")["kept"] == [{"kind": "send-as", "name": STAFF}]
     assert rules_in(site.json("user", "show", ANN)) | {"send_as": [INFO]} == OF_ANN
     assert rows(site.server, f"send-as list {INFO}") == []
 

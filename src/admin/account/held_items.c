@@ -80,19 +80,25 @@ static int add_vacation(struct listing *l)
     return PH_OK;
 }
 
-static void add_rules(struct listing *l, enum ph_account_state kind)
+/* PART is the one that names the user. */
+static void add_rules(struct listing *l, enum ph_account_state kind, enum ph_rule_part part,
+                      struct ph_bytes term, const char *prefix)
 {
     struct ph_accounts *accounts = l->admin->accounts;
     const struct ph_rule_job job = {l->admin, l->arena, l->err};
     for (const struct ph_rule *rule =
-             ph_rules_with_key(accounts, kind, ph_term_account(l->user, l->arena), l->arena);
+             (part == PH_RULE_KEY ? ph_rules_with_key : ph_rules_of)(accounts, kind, term, l->arena);
          rule != NULL; rule = rule->next) {
-        if (ph_rule_is_held(accounts, kind, rule) && !ph_rule_is_removed(&job, rule->subject)) {
-            const char *name = text_of(l, ph_rule_name_of(&job, rule->subject));
+        const struct ph_bytes other = part == PH_RULE_KEY ? rule->subject : rule->key;
+        const struct ph_bytes item = ph_rule_item(rule, l->arena);
+        if (ph_rule_is_held(accounts, kind, rule) && !ph_rule_is_removed(&job, other) &&
+            !ph_epoch_allows(ph_accounts_states(accounts), l->user, (int)kind, item)) {
+            const char *name =
+                ph_arena_printf(l->arena, "%s%s", prefix, text_of(l, ph_rule_name_of(&job, other)));
             add(l, (int)kind,
                 kind == PH_RULE_SEND_AS ? name
                                         : ph_arena_printf(l->arena, "%s (%s)", name, text_of(l, rule->value)),
-                ph_rule_item(rule, l->arena));
+                item);
         }
     }
 }
@@ -140,9 +146,13 @@ static int add_all(struct listing *l)
     PH_TRY(ph_acl_list_given(l->admin->mailboxes, l->user, add_share, l, l->err));
     PH_TRY(add_vacation(l));
     PH_TRY(add_script(l));
-    add_rules(l, PH_RULE_SEND_AS);
-    add_rules(l, PH_RULE_DEPUTY);
-    add_rules(l, PH_RULE_SENDER);
+    const struct ph_bytes account = ph_term_account(l->user, l->arena);
+    add_rules(l, PH_RULE_SEND_AS, PH_RULE_SUBJECT, account, "");
+    add_rules(l, PH_RULE_SEND_AS, PH_RULE_SUBJECT, ph_term_holder(l->user, l->arena), "");
+    add_rules(l, PH_RULE_SEND_AS, PH_RULE_KEY, account, "as ");
+    add_rules(l, PH_RULE_DEPUTY, PH_RULE_SUBJECT, account, "");
+    add_rules(l, PH_RULE_DEPUTY, PH_RULE_KEY, account, "for ");
+    add_rules(l, PH_RULE_SENDER, PH_RULE_KEY, account, "");
     return PH_OK;
 }
 

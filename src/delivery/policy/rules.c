@@ -92,14 +92,15 @@ struct ph_rule ph_rule_find(struct ph_accounts *accounts, enum ph_account_state 
     return rule.value.len == 0 ? rule : *with_authors(accounts, kind, &rule, arena);
 }
 
-/* Returns the user whose lockdown holds RULE, if any. */
-static struct ph_id holder_of(enum ph_account_state kind, const struct ph_rule *rule)
+enum { HOLDERS = 2 };
+
+/* Returns one of the accounts whose lockdown holds RULE, or none: first the one in its key, and then the one that it opens. */
+static struct ph_id holder_of(enum ph_account_state kind, const struct ph_rule *rule, unsigned index)
 {
-    const bool can_be_held = kind == PH_RULE_SEND_AS || kind == PH_RULE_DEPUTY ||
-                             (kind == PH_RULE_SENDER && rule->author == PH_AUTHOR_USER);
-    return can_be_held && rule->value.len > 0 && ph_bytes_starts(rule->key, PH_BYTES("u:"))
-               ? ph_term_id(rule->key)
-               : PH_NO_ID;
+    const bool is_grant = kind == PH_RULE_SEND_AS || kind == PH_RULE_DEPUTY;
+    const bool is_own = kind == PH_RULE_SENDER && rule->author == PH_AUTHOR_USER && index == 0;
+    return (is_grant || is_own) && rule->value.len > 0 ? ph_term_id(index == 0 ? rule->key : rule->subject)
+                                                       : PH_NO_ID;
 }
 
 struct ph_bytes ph_rule_item(const struct ph_rule *rule, struct ph_arena *arena)
@@ -110,12 +111,29 @@ struct ph_bytes ph_rule_item(const struct ph_rule *rule, struct ph_arena *arena)
 bool ph_rule_is_held(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
-    const struct ph_id user = holder_of(kind, rule);
-    if (!ph_id_is_set(user) || ph_epoch_of(states, user) == 0) {
-        return false;
-    }
     PH_LOCAL_ARENA(arena);
-    return !ph_epoch_allows(states, user, (int)kind, ph_rule_item(rule, &arena));
+    for (unsigned i = 0; i < HOLDERS; i++) {
+        const struct ph_id user = holder_of(kind, rule, i);
+        if (ph_id_is_set(user) && ph_epoch_of(states, user) != 0 &&
+            !ph_epoch_allows(states, user, (int)kind, ph_rule_item(rule, &arena))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int set_approval(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
+                        bool is_approved, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    for (unsigned i = 0; i < HOLDERS; i++) {
+        const struct ph_id user = holder_of(kind, rule, i);
+        if (ph_id_is_set(user)) {
+            PH_TRY((is_approved ? ph_epoch_approve : ph_epoch_withdraw)(
+                ph_accounts_states(accounts), user, (int)kind, ph_rule_item(rule, &arena), err));
+        }
+    }
+    return PH_OK;
 }
 
 /* The author's record is written before the rule and removed after it, so no interruption makes a customer's rule the site's. */
@@ -131,21 +149,13 @@ int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const 
     PH_TRY(ph_account_state_set(ph_accounts_states(accounts), kind,
                                 join(rule->subject, '\t', rule->key, &arena), rule->value, err));
     PH_TRY(!is_recorded ? ph_author_set(accounts, &authored, rule->author, own_value, err) : PH_OK);
-    const struct ph_id user = holder_of(kind, &old);
-    return ph_id_is_set(user) && !ph_bytes_eq(old.value, rule->value)
-               ? ph_epoch_withdraw(ph_accounts_states(accounts), user, (int)kind, ph_rule_item(&old, &arena),
-                                   err)
-               : PH_OK;
+    return ph_bytes_eq(old.value, rule->value) ? PH_OK : set_approval(accounts, kind, &old, false, err);
 }
 
 int ph_rule_make(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                  struct ph_error *err)
 {
-    if (ph_rule_is_held(accounts, kind, rule)) {
-        PH_LOCAL_ARENA(arena);
-        PH_TRY(ph_epoch_approve(ph_accounts_states(accounts), holder_of(kind, rule), (int)kind,
-                                ph_rule_item(rule, &arena), err));
-    }
+    PH_TRY(set_approval(accounts, kind, rule, true, err));
     return ph_rule_set(accounts, kind, rule, err);
 }
 
