@@ -26,7 +26,7 @@ const char *ph_deputy_access_format(const struct ph_deputy_access *access, struc
 struct ph_deputation {
     struct ph_id user; /* the represented user */
     struct ph_deputy_access access;
-    struct ph_bytes item; /* of its approval after a lockdown of the deputy (account/epoch.h) */
+    struct ph_bytes item; /* of its approval after a lockdown of either user (account/epoch.h) */
     struct ph_deputation *next;
 };
 

@@ -66,7 +66,7 @@ int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const 
 /* The same for a rule that somebody makes now, unlike a restored one. It is approved first. */
 int ph_rule_make(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                  struct ph_error *err) PH_MUST_USE;
-/* A lockdown holds the grants and deputations that the user has got, and the sender rules that they made (account/epoch.h). */
+/* A lockdown holds the grants and deputations of and to the user, and the sender rules that they made (account/epoch.h). */
 bool ph_rule_is_held(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule);
 /* Returns the item of its approval: the name of its state, a tab and its value. */
 struct ph_bytes ph_rule_item(const struct ph_rule *rule, struct ph_arena *arena);

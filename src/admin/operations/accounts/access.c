@@ -62,6 +62,11 @@ static bool is_in_effect(struct ph_operation *op, struct ph_id user, const struc
     if ((item->effect & (PH_GRANTS | PH_IS_INDIRECT)) != PH_GRANTS || item->of == NULL) {
         return false;
     }
+    const struct ph_rule grant = {ph_bytes_str(or_empty(item->place[0])),
+                                  ph_bytes_str(or_empty(item->place[1])), PH_BYTES(PH_RULE_YES)};
+    if (item->kind->id == PH_RULE_SEND_AS && ph_rule_is_held(accounts, PH_RULE_SEND_AS, &grant)) {
+        return false;
+    }
     switch (item->kind->id) {
     case PH_RECORD_USER: return item->detail != NULL;
     case PH_RULE_SETTING:
