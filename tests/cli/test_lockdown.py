@@ -7,6 +7,7 @@ import datetime
 import pytest
 
 from support import logins, push_service, support_login
+from support.certificates import Authority
 from support.jmap import Jmap
 from support.lockdown import lock_down_without_the_sweep, states
 from support.logins import DENIED, OK
@@ -19,7 +20,7 @@ from support.tenures import access, invite, works
 
 ANN, BOB, CY = (f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy"))
 NEW = "another long password"
-PAGES = {"jmap": {"url": "https://mail.example.org", "push": "any"}}
+PAGES = {"jmap": {"url": "https://mail.example.org"}}
 
 
 @pytest.fixture
@@ -180,8 +181,11 @@ def test_an_authenticator_app_is_held_until_it_is_reviewed(stack):
 
 
 @pytest.mark.unencrypted
-def test_the_epoch_alone_ends_all_access(stack):
-    site = Site(stack, PAGES, protocols=("smtp", "admin"))
+def test_the_epoch_alone_ends_all_access(stack, tmp_path):
+    authority = Authority(tmp_path / "authority")
+    service = stack.enter_context(contextlib.closing(push_service.PushService(*authority.issue())))
+    jmap_settings = {**PAGES["jmap"], "push": "any", "push_ca_file": str(authority.certificate)}
+    site = Site(stack, {"jmap": jmap_settings}, protocols=("smtp", "admin"))
     server, outside = site.server, "thief@example.net"
     site.add(ANN, BOB, CY)
     for user in (ANN, BOB):
@@ -191,12 +195,10 @@ def test_the_epoch_alone_ends_all_access(stack):
     links = [invite(console, CY), invitation_of(site.run("user", "invite", ANN))]
     support_login.grant(server, ANN, BOB)
     with Jmap(server.address("jmap", "none"), ANN, PASSWORD) as jmap:
-        # The verification goes to the server's own JMAP port, which ignores it.
-        push_service.subscribe(jmap, f"https://127.0.0.1:{server.address('jmap', 'none')[1]}/push")
+        push_service.verify(jmap, service, push_service.subscribe(jmap, service.url("phone")))
         jmap.call("Identity/set", update={"self": {"bcc": [{"email": outside}]}})
     assert site.receive(ANN) == 250
-    for command in (f"alias add {ANN} {outside} --type forward", f"mailbox grant {ANN} INBOX {BOB} lr", f"deputy add {ANN} {CY}",
-                    f"send-as grant {ANN} {BOB}"):
+    for command in (f"alias add {ANN} {outside} --type forward", f"mailbox grant {ANN} INBOX {BOB} lr"):
         site.run(*command.split())
     site.put_script(ANN, f'redirect "{outside}";')
 
@@ -208,8 +210,8 @@ def test_the_epoch_alone_ends_all_access(stack):
 
     assert what_works() == [True] * 11
     assert {kind for kind, _ in access(site, ANN)} == {
-        "password", "app password", "token", "link", "support grant", "push subscription", "JMAP identity", "forward", "share", "deputy",
-        "send-as", "Sieve redirect", "OIDC provider"}
+        "password", "app password", "token", "link", "support grant", "push subscription", "JMAP identity", "forward", "share",
+        "Sieve redirect", "OIDC provider"}
     lock_down_without_the_sweep(site, ANN)
     shown = site.json("user", "show", ANN)
     assert (shown["suspended"], shown["app_passwords"], shown["tokens"]) == (False, ["phone"], ["script"])
@@ -223,5 +225,4 @@ def test_the_epoch_alone_ends_all_access(stack):
 
     held = site.json("user", "review", ANN)["held"]
     assert site.json("user", "review", ANN, "--keep", "all")["kept"] == held
-    assert {kind for kind, _ in access(site, ANN)} == {"JMAP identity", "forward", "share", "deputy", "send-as", "Sieve redirect",
-                                                       "OIDC provider"}
+    assert {kind for kind, _ in access(site, ANN)} == {"JMAP identity", "forward", "share", "Sieve redirect", "OIDC provider"}

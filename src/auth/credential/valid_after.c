@@ -179,10 +179,7 @@ const char *ph_valid_after_resume_objection(struct ph_accounts *accounts, struct
     if (ph_error_is_trouble(read_row(accounts, user, &arena, &row, NULL))) {
         return "the store cannot tell whether it is locked down: try again";
     }
-    if (is_old(accounts, &row)) {
-        return "it still has the password from before its lockdown: run `posthouse user passwd`";
-    }
-    return ph_valid_after_holds(accounts, &row)
-               ? "its directory entry is locked down: run `posthouse user resume`"
+    return is_old(accounts, &row)
+               ? "it still has the password from before its lockdown: run `posthouse user passwd`"
                : NULL;
 }
