@@ -9,7 +9,8 @@ import pytest
 from support import logins
 from support.domain_rename import run_all
 from support.domain_reuse import make_site
-from support.site import STRANGER, letter
+from support.imap import Plain
+from support.site import PASSWORD, STRANGER, letter
 from support.tenures import warning
 
 pytestmark = pytest.mark.asan
@@ -325,18 +326,22 @@ def test_a_subaddress_ends_with_its_user_after_a_domain_rename(site):
     assert site.receive("al+bank@example.org", "old") == site.receive("al+bank@new.test", "new") == 250
     site.run("user", "remove", "al@new.test", "--yes")
     site.add("al@new.test")
-    assert site.receive("al+bank@example.org", "next, old") == site.receive("al+bank@new.test", "next") == 250
+    assert (site.receive("al+bank@example.org"), site.receive("al+bank@new.test", "next")) == (550, 250)
     site.run("alias", "add", "al+bank@new.test", "cy@new.test")
     assert site.receive("al+bank@new.test", "again") == 250
     assert [site.inbox(f"{name}@new.test") for name in ("bo", "cy")] == [["new", "old"], ["again"]]
-    assert "next" in site.inbox("al@new.test")
+    assert site.inbox("al@new.test") == ["next"]
 
 
 def test_the_rights_of_a_group_end_with_its_last_member(site):
+    def sees_share(user):
+        with Plain(site.server.address("imap", "none"), user, PASSWORD) as imap:
+            return b"boss" in imap.command(b'LIST "" *')
+
     run_all(site, f"alias add --type group {HR} {AL}\nmailbox grant {BOSS} INBOX group={HR} lr")
-    assert any("boss" in name for name in site.folders(AL))
+    assert sees_share(AL)
     run_all(site, f"user remove {AL} --yes\nalias add --type group {HR} {BO}")
-    assert not any("boss" in name for name in site.folders(BO))
+    assert not sees_share(BO)
 
 
 def test_a_member_ends_with_its_domain(site):

@@ -88,7 +88,7 @@ static int note_domain_alias(const struct ph_mapping *mapping, void *ctx)
 }
 
 /* Finds the user who would get the mail for ADDRESS if it had no alias and no route, in the order of delivery/expand/recipient.c.
- * A user's own address has none. */
+ * If an alias or a route would get it, that is the one it is attached to. A user's own address has none. */
 static int find_user(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena,
                      struct ph_id *out_user, struct ph_error *err)
 {
@@ -103,7 +103,10 @@ static int find_user(struct ph_accounts *accounts, struct ph_bytes address, stru
             enum holder holder = NOBODY;
             PH_TRY(find_holder(accounts, names[i], arena, &holder, err));
             if (holder != NOBODY) {
-                *out_user = holder == USER ? ph_user_id(accounts, names[i]) : PH_NO_ID;
+                const struct ph_id id = ph_user_id(accounts, names[i]);
+                struct ph_bytes attached =
+                    ph_account_state_view(accounts->states, PH_ACCOUNT_ATTACHED, id.text);
+                *out_user = holder == USER ? id : ph_id_stored(ph_bytes_split(&attached, '\n'));
                 return PH_OK;
             }
         }

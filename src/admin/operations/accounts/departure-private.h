@@ -9,8 +9,6 @@
 int ph_departure_find_user(struct ph_operation *op, struct ph_id *out_user) PH_MUST_USE;
 /* The command line prints NOTICE above the lists. */
 void ph_departure_put_notice(struct ph_operation *op, const char *notice);
-/* Reports whether the mail for ADDRESS goes to USER and nowhere else. */
-bool ph_departure_is_only_recipient(struct ph_operation *op, const char *address, struct ph_id user);
 /* These refuse to end the mail of a user whom the site depends on. */
 int ph_departure_check_postmaster(struct ph_operation *op, struct ph_id user) PH_MUST_USE;
 int ph_departure_check_journal(struct ph_operation *op, struct ph_id user) PH_MUST_USE;

@@ -24,7 +24,7 @@ void ph_departure_put_notice(struct ph_operation *op, const char *notice)
         json_sprintf("%s%s", ph_op_flag(op, "dry-run") ? "Dry run; nothing was changed. " : "", notice));
 }
 
-bool ph_departure_is_only_recipient(struct ph_operation *op, const char *address, struct ph_id user)
+static bool is_only_recipient(struct ph_operation *op, const char *address, struct ph_id user)
 {
     struct ph_targets targets;
     struct ph_error ignored = {0};
@@ -41,7 +41,7 @@ static bool has_postmaster(const struct ph_operation *op)
 static bool gets_mail_of(struct ph_operation *op, const char *address, struct ph_id user)
 {
     return ph_address_eq(ph_bytes_str(address), ph_op_address(op, user)) ||
-           ph_departure_is_only_recipient(op, address, user);
+           is_only_recipient(op, address, user);
 }
 
 const char *ph_op_postmaster_address(struct ph_operation *op, struct ph_id user)

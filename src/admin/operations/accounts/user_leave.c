@@ -96,23 +96,29 @@ static int find_links_of_james(struct ph_operation *op, struct ph_id user, bool 
 
 /* ---- Leaving ---- */
 
+static bool is_leaver(void *ctx, struct ph_id user)
+{
+    return ph_id_eq(*(const struct ph_id *)ctx, user);
+}
+
+/* The target must lead somewhere without the user, and without the forwards that the command replaces. */
 static int check_forward(struct ph_operation *op, struct ph_id user, struct ph_mapping *forward)
 {
-    struct ph_targets targets;
+    const struct ph_expansion_gate gate = {.is_blocked = is_leaver, .ctx = &user};
+    struct ph_targets targets = {0};
     PH_TRY(ph_address_canonical(forward->target, &op->arena, &forward->target, op->err));
-    if (ph_id_eq(ph_recipient_owner(op->admin->accounts, op->admin->subaddress_separator, forward->target,
-                                    &op->arena),
-                 user) ||
-        ph_bytes_eq(forward->target, forward->source) ||
-        ph_departure_is_only_recipient(op, ph_arena_strdup(&op->arena, forward->target), user)) {
+    const int found =
+        ph_recipient_expand_for(op->admin->accounts, op->admin->subaddress_separator, forward->target, gate,
+                                &op->arena, &targets, &(struct ph_error){0});
+    const bool is_only_user =
+        targets.outside_count == 0 && targets.count == 1 && ph_id_eq(targets.list[0].user, user);
+    if (ph_bytes_eq(forward->target, forward->source) || is_only_user || ph_id_eq(targets.owner, user)) {
         return ph_fail(op->err, PH_EINVALID, "--forward: expected another address than the user's");
     }
     PH_TRY(ph_mapping_check(op->admin->accounts, forward, op->err));
     const int result = ph_op_check_target(op, forward);
     PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
-    if (result == PH_ENOTFOUND ||
-        ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, forward->target, &op->arena,
-                            &targets, op->err) == PH_ENOTFOUND) {
+    if (result == PH_ENOTFOUND || found == PH_ENOTFOUND) {
         return ph_fail(op->err, PH_EINVALID, "--forward: %.120s does not receive mail",
                        ph_arena_strdup(&op->arena, forward->target));
     }
