@@ -109,7 +109,7 @@ def test_a_lockdown_ends_filing_and_identities(site):
                                 ("share", AMY), ("deputy", SAM)}
     result = site.json("user", "lockdown", AL)
     assert [one["to"] for one in result["files_into"] + result["identities"]] == [AMY, OUTSIDE, "x@example.net"]
-    assert "warning" not in result and access(site, AL) == {("OIDC provider", ""), ("deputy", SAM)}  # only an administrator names one
+    assert "warning" not in result and access(site, AL) == {("OIDC provider", "")}
     site.server.end_lockdown(AL, PASSWORD)
     assert site.receive(AL, "after") == 250 and site.inbox(AMY, "Drop") == ["before"]
     with Jmap(site.server.address("jmap", "none"), AL, PASSWORD) as jmap:

@@ -198,20 +198,21 @@ def test_the_epoch_alone_ends_all_access(stack, tmp_path):
         push_service.verify(jmap, service, push_service.subscribe(jmap, service.url("phone")))
         jmap.call("Identity/set", update={"self": {"bcc": [{"email": outside}]}})
     assert site.receive(ANN) == 250
-    for command in (f"alias add {ANN} {outside} --type forward", f"mailbox grant {ANN} INBOX {BOB} lr"):
+    for command in (f"alias add {ANN} {outside} --type forward", f"mailbox grant {ANN} INBOX {BOB} lr", f"deputy add {ANN} {CY}",
+                    f"send-as grant {ANN} {BOB}"):
         site.run(*command.split())
     site.put_script(ANN, f'redirect "{outside}";')
 
     def what_works():
         return [site.login(ANN) == OK, scram_succeeds(server, ANN), site.login(ANN, phone) == OK,
-                logins.with_token(server, "jmap", token) == OK, page.is_signed_in(), console.is_signed_in(),
+                logins.with_token(server, "jmap", token) == OK, Page(server, page.token).is_signed_in(), console.is_signed_in(),
                 *(works(site, link) for link in links), support_login.login(server, ANN, BOB) == OK,
                 site.json("user", "show", ANN)["push"] != [], ANN in site.run("admin", "list")]
 
     assert what_works() == [True] * 11
     assert {kind for kind, _ in access(site, ANN)} == {
-        "password", "app password", "token", "link", "support grant", "push subscription", "JMAP identity", "forward", "share",
-        "Sieve redirect", "OIDC provider"}
+        "password", "app password", "token", "link", "support grant", "push subscription", "JMAP identity", "forward", "share", "deputy",
+        "send-as", "Sieve redirect", "OIDC provider"}
     lock_down_without_the_sweep(site, ANN)
     shown = site.json("user", "show", ANN)
     assert (shown["suspended"], shown["app_passwords"], shown["tokens"]) == (False, ["phone"], ["script"])
@@ -225,4 +226,5 @@ def test_the_epoch_alone_ends_all_access(stack, tmp_path):
 
     held = site.json("user", "review", ANN)["held"]
     assert site.json("user", "review", ANN, "--keep", "all")["kept"] == held
-    assert {kind for kind, _ in access(site, ANN)} == {"JMAP identity", "forward", "share", "Sieve redirect", "OIDC provider"}
+    assert {kind for kind, _ in access(site, ANN)} == {"JMAP identity", "forward", "share", "deputy", "send-as", "Sieve redirect",
+                                                       "OIDC provider"}
