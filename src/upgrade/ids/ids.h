@@ -26,10 +26,10 @@ struct ph_upgrade_ids {
     const struct ph_upgrade *upgrade;
     struct ph_account_states *states;
     bool is_first_pass;
-    bool has_directory; /* it is not asked, and may know an address that the store lacks */
     /* One for each address that ph_upgrade_id_text changes in this pass. An address need not have a user. */
     const struct ph_upgrade_move *moves;
     size_t move_count;
+    bool has_directory; /* it is not asked, and may know an address that the store lacks */
 };
 
 /* Converts TEXT, which meant the account with that address. If the address was given up and has no user, the id has ended. */
