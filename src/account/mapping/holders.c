@@ -12,6 +12,7 @@
 #include "account/withdrawn.h"
 #include "base/array.h"
 #include "base/local.h"
+#include "base/split.h"
 #include "store/account/user.h"
 
 enum { DOMAIN_ALIASES_MAX = 16 }; /* of one chain, which may be a cycle */
