@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that the mailbox layer keeps. */
+#include "account/epoch.h"
 #include "account/mapping/james_mappings.h"
 #include "account/records.h"
 #include "admin/account/account_items.h"
@@ -15,6 +16,7 @@
 #include "mailbox/separator.h"
 #include "mailbox/tree/metadata.h"
 #include "mailbox/user/devices.h"
+#include "mailbox/user/identity_item.h"
 #include "mailbox/user/quota.h"
 #include "mailbox/user/scripts.h"
 #include "mailbox/user/vacation.h"
@@ -333,6 +335,11 @@ static int list_identities(struct ph_kind_run *run)
     PH_TRY(read_identities(run, &entries, &count));
     for (size_t i = 0; i < count * 2; i++) {
         const struct ph_metadata_entry *entry = &entries[i / 2];
+        if (run->event == PH_ACCOUNT_SHOW &&
+            !ph_epoch_allows(ph_accounts_states(run->admin->accounts), run->user, PH_RECORD_IDENTITIES,
+                             ph_identity_item(entry, run->arena))) {
+            continue;
+        }
         json_auto_t *identity = json_loadb((const char *)entry->value.ptr, entry->value.len, 0, NULL);
         const json_t *addresses = json_object_get(identity, identity_fields[i % 2]);
         for (size_t k = 0; k < json_array_size(addresses); k++) {
