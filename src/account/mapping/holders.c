@@ -105,9 +105,11 @@ static int find_user(struct ph_accounts *accounts, struct ph_bytes address, stru
             PH_TRY(find_holder(accounts, names[i], arena, &holder, err));
             if (holder != NOBODY) {
                 const struct ph_id id = ph_user_id(accounts, names[i]);
-                struct ph_bytes attached =
+                const struct ph_bytes attached =
                     ph_account_state_view(accounts->states, PH_ACCOUNT_ATTACHED, id.text);
-                *out_user = holder == USER ? id : ph_id_stored(ph_bytes_split(&attached, '\n'));
+                *out_user = holder == USER
+                                ? id
+                                : ph_id_stored(ph_bytes_first(attached, ph_bytes_find(attached, '\n')));
                 return PH_OK;
             }
         }
