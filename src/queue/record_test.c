@@ -97,12 +97,14 @@ static void the_origin_survives_as_a_last_recipient(void **state)
     for (int is_held = 0; is_held < 2; is_held++) {
         written.message.is_held = is_held != 0;
         written.message.origin.has_held_copy = is_held == 0;
+        written.message.origin.epoch = is_held ? UINT64_C(1799542800000000) : 0;
         ph_buf_clear(&again);
         ph_queue_record_encode(&written, &again);
         assert_int_equal(ph_queue_record_decode(ph_buf_view(&again), &read, NULL), PH_OK);
         assert_true(read.message.recipient_count == 2 && read.message.marks == written.message.marks);
         assert_int_equal(read.message.hold, is_held ? PH_HOLD_QUARANTINE : PH_HOLD_NONE);
         assert_int_equal(read.message.origin.entry, 6);
+        assert_int_equal(read.message.origin.epoch, written.message.origin.epoch);
         assert_string_equal(read.message.origin.trace, written.message.origin.trace);
         assert_string_equal(read.message.origin.client, "");
         assert_string_equal(read.message.origin.message_id, "<a b@example.org>");

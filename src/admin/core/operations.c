@@ -15,8 +15,7 @@ enum { TELL_MS = 1000 };
 
 struct ph_access ph_op_access(const struct ph_operation *op)
 {
-    return (struct ph_access){
-        .is_administrator = true, .by = op->request->by, .is_copy = ph_op_flag(op, "restores")};
+    return (struct ph_access){.is_administrator = true, .by = op->request->by};
 }
 
 int ph_op_text(struct ph_operation *op, const char *key, struct ph_bytes *out_text)

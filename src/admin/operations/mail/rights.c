@@ -36,7 +36,7 @@ int ph_op_mailbox_rights(struct ph_operation *op)
     return result;
 }
 
-static int change(struct ph_operation *op, enum ph_acl_how how)
+static int change(struct ph_operation *op, enum ph_acl_how how, bool is_copy)
 {
     struct ph_id user = {0};
     struct ph_bytes name = {0};
@@ -58,7 +58,7 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
                          (int)(letters.len > 60 ? 60 : letters.len), (const char *)letters.ptr);
     }
     PH_TRY(result);
-    const struct ph_access access = ph_op_access(op);
+    const struct ph_access access = {.is_administrator = true, .is_copy = is_copy};
     PH_TRY(ph_acl_set(op->admin->mailboxes, &access, user, name, identifier, how, rights, op->err));
     const bool is_group = ph_acl_is_group(identifier, &identifier);
     if (how != PH_ACL_REMOVE || ph_bytes_starts(identifier, PH_BYTES("-")) ||
@@ -83,10 +83,10 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
 
 int ph_op_mailbox_grant(struct ph_operation *op)
 {
-    return change(op, PH_ACL_ADD);
+    return change(op, PH_ACL_ADD, ph_op_flag(op, "restores"));
 }
 
 int ph_op_mailbox_revoke(struct ph_operation *op)
 {
-    return change(op, PH_ACL_REMOVE);
+    return change(op, PH_ACL_REMOVE, false);
 }

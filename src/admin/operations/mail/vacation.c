@@ -87,7 +87,8 @@ static int take_content(struct ph_operation *op, struct ph_bytes *out_text)
 
 int ph_op_vacation_set(struct ph_operation *op)
 {
-    const struct ph_access access = ph_op_access(op);
+    struct ph_access access = ph_op_access(op);
+    access.is_copy = ph_op_flag(op, "restores");
     /* "away" is the API's: what he says may be changed while he is there. */
     struct ph_vacation vacation = {.is_enabled =
                                        !json_is_false(json_object_get(op->request->arguments, "away"))};
