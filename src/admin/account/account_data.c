@@ -332,11 +332,11 @@ int ph_account_purge(const struct ph_account_job *job)
     if (found == PH_OK && created_us != 0) {
         return ph_interrupted_set_aside(job, ph_user_name(job->admin->accounts, job->user), job->user);
     }
-    if (found != PH_ENOTFOUND) {
-        PH_TRY(found);
+    PH_TRY(found == PH_ENOTFOUND ? PH_OK : found);
+    if (found == PH_OK || !ph_db_traits(db)->is_local) { /* a server that lags can still add a setting */
         PH_TRY(ph_account_clear(job, PH_ACCOUNT_REMOVE, NULL));
-        PH_TRY(ph_user_remove(job->admin->accounts, job->user, job->err));
     }
+    PH_TRY(found == PH_OK ? ph_user_remove(job->admin->accounts, job->user, job->err) : PH_OK);
     return ph_account_clear(job, PH_ACCOUNT_PURGE, NULL);
 }
 

@@ -537,7 +537,7 @@ json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *
             row.names[part] = text_of(job, ph_rule_name_of(job, ph_rule_term(rules, part)));
             row.is_removed |= ph_rule_is_removed(job, ph_rule_term(rules, part));
         }
-        if (!ph_rule_has_ended(job, rules)) {
+        if (!ph_rule_has_ended(job, rules) && !ph_rule_is_removed(job, ph_rule_owner(type->kind, rules))) {
             ph_array_push(&rows, row);
         }
     }
