@@ -157,7 +157,7 @@ static bool is_newly_apart(struct ph_accounts *accounts, struct ph_bytes one, st
 /* Another customer's address counts as an outside one. The ban spares the forward of a user who has left. */
 static bool is_banned(const struct domains *domains, const struct ph_access_item *item)
 {
-    const struct ph_id user = item->user;
+    const struct ph_id user = ph_user_id(domains->accounts, ph_bytes_str(item->of));
     const bool is_forward = item->kind->id == PH_RECORD_FORWARDS && item->owner != NULL &&
                             !ph_account_state_get(ph_accounts_states(domains->accounts), PH_ACCOUNT_CLOSED,
                                                   user.text, NULL, NULL);
