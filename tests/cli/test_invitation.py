@@ -39,7 +39,6 @@ ENDINGS = {
     "suspend": ["user suspend {}", "user resume {}"],
     "customer": ["domain set example.org --customer another"],
     "promote": ["admin add {} --role administrator"],
-    "rename": ["user rename {} renamed@example.org --no-alias", "user add {} --invite"],
     "remove": ["user remove {} --yes", "user add {} --invite"],
 }
 
@@ -53,6 +52,16 @@ def test_a_link_ends_with_the_access_that_it_was_made_for(server, name):
     for command in ENDINGS[name]:
         server.cli(*command.format(user).split(), stdin=b"a new password")
     assert not works(server, link)
+
+
+def test_a_link_follows_its_user_and_not_the_address(server):
+    user, renamed = "moved@example.org", "moved-on@example.org"
+    server.user_add(user, PASSWORD)
+    link = invite(server, user)
+    server.cli("user", "rename", user, renamed, "--no-alias")
+    server.user_add(user, PASSWORD)
+    Page(server).call("POST", "invitation/accept", {**link, "new": "a new password"})
+    assert [sign_in_status(server, name, "a new password") for name in (renamed, user)] == [200, 403]
 
 
 def test_a_link_expires_leaves_the_old_password_and_is_not_recorded(server):

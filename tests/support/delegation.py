@@ -261,7 +261,8 @@ def check_another_domain_is_closed(hosting):
 OF_THE_SITE = re.compile(r"(GET|PUT|DELETE) /quota(/\{part\})?|(PUT|DELETE) /quota/domains/.*|"
                          r"DELETE /(deletedMessages|servers/lockouts|policy/forwarding/.*)")
 # These get a user of their own.
-ENDS_A_USER = re.compile(r"DELETE /users/\{user\}(/mailboxes|/tokens)?|.*/(leave|lockdown|suspended|second-factor/oidc|rename/\{address\})")
+ENDS_A_USER = re.compile(r"PUT /users/\{user\}|DELETE /users/\{user\}(/mailboxes|/tokens)?|"
+                         r".*/(leave|lockdown|suspended|second-factor/oidc|rename/\{address\})")
 
 
 def in_working_order(route):
