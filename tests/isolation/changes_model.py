@@ -97,6 +97,7 @@ class Model:
         self.accounts, self.edges, self.tokens, self.links = [], [], {}, []
         self.removed = set()  # names of users and domains
         self.left = set()  # (domain, customer)
+        self.locked_out = []  # the accounts whose password a handover has just ended
         self.named_customers = {"acme", "bank"}  # the others are implied by a rename
         self.renames = []  # (old domain, new domain, tenure), oldest first
 
@@ -385,6 +386,8 @@ class Model:
         self.end([one for one in self.find(*MAPPINGS) if domain_of(one.source) == name and domain_of(one.target) not in kept], "customer")
         for account in self.users(name):
             account.rights, account.secrets = None, dict.fromkeys(account.secrets, False)
+            account.lockdowns += 1
+            self.locked_out.append(account)
             self.end_sessions(account)
             self.doubt(self.find(source=account.name) + self.find(*ACCESS, target=account.name) + account.marks)
         self.end_with_targets()

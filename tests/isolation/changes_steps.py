@@ -12,6 +12,8 @@ import time
 from changes_model import ACCESS, ALL, MAPPINGS, RULES, Account, Mark, Rights, domain_of
 from changes_site import ProbedSite
 
+from support.logins import OK
+from support.posthouse import BINARY
 from support.process import until
 from support.self_service import Page, invitation_of
 from support.site import SLOW, STRANGER, letter
@@ -74,6 +76,7 @@ class Steps:
             with contextlib.suppress(NoChoice):
                 getattr(self, name)()
                 self.model.end_with_targets()
+                self.admit_new_owners()
                 self.latest = name
                 return
 
@@ -324,7 +327,8 @@ class Steps:
             self.model.domain_remove(name)
 
     def domain_set(self):
-        model, is_forced, is_same_owner = self.model, self.chance(0.75), self.chance(0.6)
+        model, is_forced, has_option = self.model, self.chance(0.75), self.site.server.binary == BINARY
+        is_same_owner = not has_option or self.chance(0.6)
         if self.moves and self.moves[-1][0] in model.domains and self.moves[-1][1] not in model.domains and self.chance(0.4):
             name, customer = self.moves.pop()  # undoes the latest change
         else:
@@ -334,12 +338,20 @@ class Steps:
         stays = not former or (len(model.peers(name)) == 1 and (is_same_owner or former not in model.named_customers))
         widens = stays and any(one.customer == customer for one in model.domains.values() if customer) and any(
             name in one.named for one in model.all_rights())
-        answer = self.cli(f"domain set {name} --customer {customer or 'none'}" + " --force" * is_forced + " --same-owner" * is_same_owner)
+        options = " --force" * is_forced + " --same-owner" * (is_same_owner and has_option)
+        answer = self.cli(f"domain set {name} --customer {customer or 'none'}{options}")
         is_change = former != customer
         self.site.compare("change", self.log[-1], answer, is_forced, is_forced or not (is_change and (links or widens)))
         if answer and is_change:
             self.moves.append((name, former))
             model.domain_set(name, customer, is_same_owner)
+
+    def admit_new_owners(self):
+        while self.model.locked_out:
+            account = self.model.locked_out.pop()
+            is_accepted = self.site.login(account.name, account.password) == OK
+            self.site.compare("login", f"the login of {account.name} after a handover", is_accepted, False, False)
+            self.passwd(account)
 
     def domain_rename(self):
         old, new = self.pick([self.domain()] if len(self.model.domains) < 5 else []), f"new{next(self.numbers)}.test"
