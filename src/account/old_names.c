@@ -58,23 +58,33 @@ static struct ph_id renamed_from(struct ph_accounts *accounts, struct ph_bytes n
                                                                                          : PH_NO_ID;
 }
 
+static bool leads_to(struct ph_accounts *accounts, struct ph_id alias, struct ph_bytes target,
+                     struct ph_arena *arena)
+{
+    struct ph_bytes address = ph_user_name(accounts, alias);
+    return ph_address_follow_aliases(accounts, &address, arena, &(struct ph_error){0}) == PH_OK &&
+           ph_bytes_eq(address, target);
+}
+
 int ph_user_follow_rename(struct ph_accounts *accounts, struct ph_bytes *name, struct ph_arena *arena,
                           struct ph_error *err)
 {
-    const struct ph_id user = renamed_from(accounts, *name);
-    if (!ph_id_is_set(user)) {
-        return PH_OK;
-    }
-    const struct ph_bytes present = ph_user_name(accounts, user);
+    const struct ph_id renamed = renamed_from(accounts, *name);
     struct ph_bytes target = *name;
-    if (!ph_domains_have_same_customer(accounts, ph_domain_of(*name), ph_domain_of(present))) {
+    if (!ph_id_is_set(renamed)) {
         return PH_OK;
     }
     PH_TRY(ph_address_follow_aliases(accounts, &target, arena, err));
+    const struct ph_id user = ph_user_id(accounts, target);
+    /* The rename of a domain also renames the alias that an earlier rename has left, which is not the first holder of its address. */
+    const bool had_name =
+        ph_id_eq(renamed, user) || (ph_id_made_us(renamed) > 0 && leads_to(accounts, renamed, target, arena));
     struct ph_error cause = {0};
     /* A group can be renamed too. */
     const int result =
-        ph_bytes_eq(target, present) ? ph_accounts_check_user(accounts, user, &cause) : PH_ENOTFOUND;
+        had_name && ph_domains_have_same_customer(accounts, ph_domain_of(*name), ph_domain_of(target))
+            ? ph_accounts_check_user(accounts, user, &cause)
+            : PH_ENOTFOUND;
     *name = result == PH_OK ? target : *name;
     return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }

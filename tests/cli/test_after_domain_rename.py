@@ -102,7 +102,7 @@ def test_the_backup_and_the_restore_of_a_renamed_domain_say_what_to_do(site):
 
     assert f"use --domain {OLD}" in site.refusal("restore", one, "--domain", NEW)
     assert f"posthouse domain rename {NEW} {OLD}".encode() in site.server.cli("restore", one, "--domain", OLD).stderr
-    run_all(site, f"alias remove info@{OLD} info@{NEW}\ndomain rename {NEW} {OLD}")
+    run_all(site, f"domain rename {NEW} {OLD}")
     assert b"renamed" not in site.server.cli("restore", one, "--domain", OLD).stderr
     site.run(*backup)
     site.run("domain", "rename", OLD, NEW)
@@ -114,8 +114,8 @@ def test_a_user_who_is_restored_by_the_old_name_returns_to_the_new_domain(site):
     assert site.receive(ann, "before") == 250
     run_all(site, f"backup {site.backups}/all\ndomain rename {OLD} {NEW}\nuser remove ann@{NEW} --yes")
     site.run("restore", site.backups / "all", "--user", ann)
-    assert [site.receive(f"ann@{domain}", domain) for domain in (NEW, OLD)] == [250, 250]
-    assert site.inbox(f"ann@{NEW}") == ["before", NEW, OLD]
+    assert site.receive(f"ann@{NEW}", "after") == 250 and site.inbox(f"ann@{NEW}") == ["after", "before"]
+    assert (ann,) not in fields(site, "user", "user")
 
 
 def test_the_old_domain_keeps_its_legal_hold(site):

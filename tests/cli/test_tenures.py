@@ -2,6 +2,7 @@
 """Domains that change hands or names, and mail that leaves one customer for another."""
 
 import contextlib
+import smtplib
 
 import pytest
 
@@ -64,7 +65,9 @@ def test_held_mail_of_an_earlier_tenure_reaches_only_its_accounts(site, change, 
 
 
 def quarantine(site, *recipients):
-    assert site.send(STRANGER, recipients, letter("held"), protocol="lmtp").startswith("250")
+    with smtplib.LMTP(*site.server.address("lmtp", "none"), timeout=120) as lmtp:
+        assert lmtp.sendmail(STRANGER, recipients, letter("held")) == {}
+        assert all(lmtp.getreply()[0] == 250 for _ in recipients[1:])
 
 
 def test_quarantined_mail_goes_with_its_domain(site):
@@ -235,7 +238,7 @@ def test_an_alias_or_a_group_reaches_the_postmaster_that_the_site_serves(site):
         alias add team@bank.test {BEN} --type group
     """)
     assert site.server.cli("check", check=False).returncode == 0
-    assert "receives no mail" in warning(site, "alias", "add", BEA, "postmaster@bank.test", "--type", "forward")
+    assert "does not exist" in site.refusal("alias", "add", BEA, "postmaster@bank.test", "--type", "forward")
     addresses = ["Postmaster+tag@bank.test", "abuse@acme.test", "abuse@bank.test", "team@bank.test"]
     assert [site.receive(one, one) for one in (*addresses, BEA, "postmasters@bank.test")] == [250] * 5 + [550]
     assert [site.inbox(user) for user in (POSTMASTER, BEN, BEA)] == [addresses, ["team@bank.test"], [BEA]]

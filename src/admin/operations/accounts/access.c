@@ -99,6 +99,7 @@ struct other_names {
     struct ph_access_items *items;
     struct ph_bytes address; /* the user's */
     struct ph_bytes tagged;  /* the local part and the separator; empty without subaddresses */
+    struct ph_bytes grantee; /* an ACCOUNT: only rules that can give it access are wanted; empty: all */
     struct ph_reference *aliases;
 };
 
@@ -167,13 +168,36 @@ static bool has_known_name(const struct other_names *names, struct ph_bytes addr
     return true;
 }
 
+struct candidates {
+    const struct other_names *names;
+    struct ph_rule *first;
+};
+
+/* It sees the rules of all customers, so it looks nothing up. */
+static void note_candidate(struct ph_bytes name, struct ph_bytes value, void *ctx)
+{
+    struct candidates *candidates = ctx;
+    struct ph_arena *arena = candidates->names->job->arena;
+    const struct ph_bytes grantee = candidates->names->grantee;
+    const size_t tab = ph_bytes_find(name, '\t');
+    const struct ph_bytes key = ph_bytes_from(name, tab + 1);
+    (void)value;
+    if (grantee.len == 0 || ph_bytes_eq(key, grantee) || ph_bytes_starts(key, PH_BYTES("g:"))) {
+        const struct ph_rule rule = {ph_arena_bytes(arena, ph_bytes_first(name, tab)),
+                                     ph_arena_bytes(arena, key), .next = candidates->first};
+        candidates->first = ph_arena_copy(arena, &rule, sizeof rule);
+    }
+}
+
 /* The grants for an alias are among the account's own items. An item has the rule's subject and key as its places. */
 static int add_rules(const struct other_names *names, enum ph_account_state kind)
 {
     const struct ph_access_job *job = names->job;
     const struct ph_rule_job rule_job = {job->admin, job->arena, job->err};
-    for (const struct ph_rule *rule = ph_rules_of(job->admin->accounts, kind, PH_BYTES(""), job->arena);
-         rule != NULL; rule = rule->next) {
+    struct candidates candidates = {names, NULL};
+    ph_account_state_each(ph_accounts_states(job->admin->accounts), kind, PH_BYTES(""), note_candidate,
+                          &candidates);
+    for (const struct ph_rule *rule = candidates.first; rule != NULL; rule = rule->next) {
         bool is_alias = false;
         const struct ph_bytes address = ph_term_name(job->admin->accounts, rule->subject, job->arena);
         if (address.len == 0 || !has_known_name(names, address) || ph_bytes_eq(address, names->address) ||
@@ -185,7 +209,8 @@ static int add_rules(const struct other_names *names, enum ph_account_state kind
                    : PH_OK);
         if (!is_alias) {
             struct ph_access_item *item = add_item(names, (int)kind, address);
-            item->author = rule->author;
+            item->author =
+                ph_rule_find(job->admin->accounts, kind, rule->subject, rule->key, job->arena).author;
             item->place[0] = ph_arena_strdup(job->arena, rule->subject);
             item->place[1] = ph_arena_strdup(job->arena, rule->key);
             item->party = kind == PH_RULE_SEND_AS
@@ -198,11 +223,12 @@ static int add_rules(const struct other_names *names, enum ph_account_state kind
 
 /* Adds what is stored for the user's subaddresses and names in alias domains. WITH_ALIASES adds the other targets of the user's aliases
  * in their own domain. The detail of each item is the address. */
-static int add_other_names(const struct ph_access_job *job, bool with_aliases, struct ph_access_items *items)
+static int add_other_names(const struct ph_access_job *job, bool with_aliases, struct ph_bytes grantee,
+                           struct ph_access_items *items)
 {
     struct ph_accounts *accounts = job->admin->accounts;
     const char separator = job->admin->subaddress_separator;
-    struct other_names names = {job, items, ph_user_name(accounts, job->user), PH_BYTES("")};
+    struct other_names names = {job, items, ph_user_name(accounts, job->user), PH_BYTES(""), grantee};
     struct ph_bytes local = {0};
     struct ph_bytes domain = {0};
     if (!ph_address_split(names.address, &local, &domain)) {
@@ -245,8 +271,8 @@ int ph_op_end_other_names(struct ph_operation *op, struct ph_id user)
 {
     struct ph_access_items items = {0};
     json_auto_t *list = json_array();
-    int result =
-        add_other_names(&(struct ph_access_job){op->admin, &op->arena, op->err, user}, false, &items);
+    int result = add_other_names(&(struct ph_access_job){op->admin, &op->arena, op->err, user}, false,
+                                 PH_BYTES(""), &items);
     for (size_t i = 0; result == PH_OK && i < items.list.count; i++) {
         json_array_append_new(list, entry_of(op, &items.list.items[i]));
         result = ph_op_flag(op, "dry-run") ? PH_OK : end_item(op, &items.list.items[i]);
@@ -262,11 +288,12 @@ int ph_op_end_other_names(struct ph_operation *op, struct ph_id user)
 
 /* Adds the entries to the array OUT. Each right to a mailbox is an item, and those are adjacent. */
 static int list_access(struct ph_operation *op, const struct ph_access_job *job, bool with_aliases,
-                       json_t *out)
+                       struct ph_bytes grantee, json_t *out)
 {
     struct ph_access_items items = {0};
     int result = ph_access_items_read(job, NULL, &items);
-    result = result == PH_OK && job->mailbox.len == 0 ? add_other_names(job, with_aliases, &items) : result;
+    result = result == PH_OK && job->mailbox.len == 0 ? add_other_names(job, with_aliases, grantee, &items)
+                                                      : result;
     for (size_t i = 0; result == PH_OK && i < items.list.count; i++) {
         const struct ph_access_item *item = &items.list.items[i];
         const bool is_secret =
@@ -286,7 +313,8 @@ int ph_op_put_access(struct ph_operation *op, struct ph_id user, const char *mem
 {
     json_t *list = json_array();
     json_object_set_new(op->result, member, list);
-    PH_TRY(list_access(op, &(struct ph_access_job){op->admin, &op->arena, op->err, user}, true, list));
+    PH_TRY(list_access(op, &(struct ph_access_job){op->admin, &op->arena, op->err, user}, true, PH_BYTES(""),
+                       list));
     if (op->admin->auth != NULL && ph_auth_admits_certificate(op->admin->auth, user)) {
         json_array_append_new(
             list, json_pack("{s:s, s:s, s:s}", "kind", "client certificate", "who", "", "detail", ""));
@@ -322,7 +350,8 @@ void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_id user, 
     const bool is_shared = ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_SHARED,
                                                 user.text, NULL, NULL);
     if (list_access(op, &(struct ph_access_job){op->admin, &op->arena, &cause, user, .mailbox = mailbox},
-                    false, list) != PH_OK) {
+                    false, party.len == 0 ? party : ph_term_account(ph_op_id_of(op, party), &op->arena),
+                    list) != PH_OK) {
         ph_op_warn(op, ph_arena_printf(&op->arena, "cannot check which access remains (%s): see `user show`",
                                        cause.text));
     }
