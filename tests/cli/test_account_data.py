@@ -243,10 +243,11 @@ def test_a_newcomer_inherits_nothing_from_an_interrupted_restore(site, name):
     assert site.login(name, protocol="pop3") == logins.OK
 
 
-def test_delayed_mail_for_an_alias_with_a_tag_stays_with_the_alias(site):
+@pytest.mark.parametrize(("options", "subject"), [([], "delayed"), (["--no-alias"], "bounce of delayed")])
+def test_delayed_mail_for_an_alias_with_a_tag_stays_with_the_alias(site, options, subject):
     site.add(ANN, BOB)
     site.server.alias_add("ann+hr@example.org", BOB)
     site.schedule(BOB, "ann+hr@example.org", "delayed", 3)
-    site.run("user", "rename", ANN, CY, "--no-alias")
+    site.run("user", "rename", ANN, CY, *options)
     site.settle()
-    assert (site.inbox(BOB), site.inbox(CY)) == (["delayed"], [])
+    assert (site.inbox(BOB), site.inbox(CY)) == ([subject], [])

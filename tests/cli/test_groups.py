@@ -39,7 +39,7 @@ def test_a_full_group_refuses_the_member(server, store_rows):
 
 def test_an_import_fills_a_group_exactly_without_reading_it_for_each_member(server, store_rows):
     *members, extra = groups.names(groups.MEMBERS_MAX + 1)
-    store_rows([], members[:-200])
+    store_rows([*members[-200:], extra], members[:-200])
 
     def reads():
         counts = metrics_of(server).by("posthouse_statements_total", "statement", result="ok")
@@ -56,7 +56,7 @@ def test_an_import_fills_a_group_exactly_without_reading_it_for_each_member(serv
 
 def test_single_additions_stop_exactly_at_the_limit(server, store_rows):
     *members, extra = groups.names(groups.MEMBERS_MAX + 1)
-    store_rows([], members[:-3])
+    store_rows([*members[-3:], extra], members[:-3])
     for member in members[-3:]:
         server.alias_add(groups.GROUP, member, "group")
     refusal = server.cli("alias", "add", groups.GROUP, extra, "--type", "group", check=False)

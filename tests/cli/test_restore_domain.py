@@ -63,9 +63,9 @@ def test_nothing_goes_to_another_person(site):
     site.run("mailbox", "grant", BOB, "INBOX", ANN, "lr")
     assert site.receive(CY, "for Cy") == 250
     site.run("backup", site.backups / "domain")
-    for item in site.json("alias", "list"):
-        site.run("alias", "remove", "--type", item["type"], item["address"], item["target"])
     site.run("poster", "remove", BOARD, ANN, "--open")
+    while left := site.json("alias", "list"):  # an alias ends with its target
+        site.run("alias", "remove", "--type", left[0]["type"], left[0]["address"], left[0]["target"])
     for user in (ANN, CY):
         site.run("user", "remove", user)
     site.add(ANN, f"help@{DOMAIN}")

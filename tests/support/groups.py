@@ -23,7 +23,7 @@ def names(count):
 
 def check_member_limit(server, store_rows):
     *stored, last, extra = names(MEMBERS_MAX + 1)
-    store_rows([], stored)
+    store_rows([last, extra], stored)
     server.alias_add(GROUP, last, "group")
     for kind in ("group", "alias"):
         refusal = server.cli("alias", "add", GROUP, extra, "--type", kind, check=False)
