@@ -215,6 +215,18 @@ def test_a_removal_sees_the_hold_that_only_another_datacenter_has(cluster, sessi
     assert b"legal hold" in there.server.cli("user", "remove", there.user, check=False).stderr
 
 
+def test_an_alias_keeps_the_target_that_only_another_datacenter_has(cluster, session, accounts):
+    here, there = accounts
+    alias, successor = f"to-{here.user}", f"next-{here.user}"
+    here.server.user_add(successor, here.password)
+    here.server.alias_add(alias, here.user)
+    spread(session, "user", "rrt")
+    with only_arrive(cluster, session):
+        here.server.alias_add(alias, successor)
+    there.server.cli("alias", "remove", alias, here.user)
+    assert [one["target"] for one in json.loads(there.server.cli("--json", "alias", "list", alias).stdout)] == [successor]
+
+
 def test_a_right_is_withdrawn_before_it_has_arrived(cluster, session, accounts):
     here, there = accounts
     with only_arrive(cluster, session):

@@ -65,7 +65,8 @@ def test_a_frozen_command_does_not_change_the_next_holder(simulator):
     plan = Plan.parse("site profile=deferred servers=2 nodes=1 delay_ms=1 schedule=2\n+6 b forward ann\n+0.003 b pause 20\n"
                       "+0 a remove-user ann\n+3 a add-user ann\n+30 b deliver ann\n")
     run = simulator.run(plan, "steps")
-    assert any("removed during the command" in line for line in run.trace)
+    ended = [line.split()[2] for line in run.trace if ": user add ann" in line or ": alias add ann" in line]
+    assert ended[:3] == ["user", "user", "alias"]
     assert [line for line in run.trace if "for <thief@" in line] == []
     assert run.violations == []
 
@@ -86,7 +87,7 @@ def deliveries(simulator, steps):
     """Returns how the deliveries among STEPS have ended."""
     run = simulator.run(Plan.parse(f"site profile=deferred servers=3 nodes=1 delay_ms=1 schedule=2\n{steps}"), "steps")
     assert run.violations == [], steps
-    return [line.rpartition(": ")[2] for line in run.trace if " deliver m" in line][:steps.count(" deliver ")]
+    return [line.split(": ")[2].split()[0] for line in run.trace if " deliver m" in line][:steps.count(" deliver ")]
 
 
 @pytest.mark.extended
