@@ -8,7 +8,9 @@
 
 #include "account/ids.h"
 #include "base/day_files.h"
+#include "base/local.h"
 #include "base/mem.h"
+#include "mailbox/hidden.h"
 #include "mailbox/mailbox-private.h"
 
 enum { SAME_LINE_MAX = PH_LOG_LINE_BYTES / 2 };
@@ -99,11 +101,24 @@ static void put_account(struct ph_log_line *line, const char *key, const char *i
     }
 }
 
+/* A hidden user keeps its suffix, so that an event in a vault does not look like one in the account. */
+static struct ph_bytes owner_name(struct ph_account_states *states, struct ph_id user, struct ph_buf *scratch)
+{
+    if (!ph_hidden_is(user)) {
+        return ph_id_address(states, user);
+    }
+    ph_buf_bytes(scratch, ph_id_address(states, ph_hidden_account(user)));
+    ph_buf_bytes(scratch, ph_hidden_suffix(user));
+    return ph_buf_view(scratch);
+}
+
 static void put_who(struct ph_log_line *line, struct ph_account_states *states,
                     const struct ph_access *access, const struct ph_history_event *event)
 {
+    PH_LOCAL_BUF(name, SIZE_MAX);
     put_account(line, "user", "user_id",
-                event->address.len > 0 ? event->address : ph_id_address(states, event->user), event->user);
+                event->address.len > 0 ? event->address : owner_name(states, event->user, &name),
+                event->user);
     ph_log_bytes(line, "mailbox", event->mailbox);
     if (event->to != NULL) {
         put_account(line, "to_user", "to_user_id", ph_id_address(states, event->to->user), event->to->user);

@@ -125,6 +125,17 @@ def test_a_full_account_stays_a_problem_when_it_is_renamed(make):
         site.run("quota", "set", f"anna@{DOMAIN}", "--bytes", "1M")
 
 
+def test_a_full_account_is_a_problem_at_the_old_address_of_a_renamed_one(make):
+    site = make()
+    site.run("user", "rename", ANN, f"anna@{DOMAIN}", "--no-alias")
+    site.server.user_add(ANN, "another long password")
+    site.run("quota", "set", ANN, "--bytes", "1")
+    with pytest.raises(smtplib.SMTPRecipientsRefused, match="452"), site.smtp() as client:
+        client.sendmail(STRANGER, [ANN], letter("small", STRANGER, ""))
+    with repairing(site.server, "account-full"):
+        site.run("quota", "set", ANN, "--bytes", "1M")
+
+
 def test_accepting_held_mail_does_not_hide_later_mail(make):
     site = make()
     site.run("policy", "set", ANN, "limit-per-day", "1")

@@ -37,11 +37,12 @@ static bool fits_total(const struct ph_admin *admin, const struct ph_problem *pr
            quota.usage.octets + problem->bytes <= quota.max[PH_QUOTA_OCTETS];
 }
 
-/* A problem has the address of its time, so the account may have been renamed since. */
-static struct ph_id user_of(const struct ph_admin *admin, struct ph_bytes address)
+/* A problem has the address of the time RAISED_US, so the account may have been renamed since. */
+static struct ph_id user_of(const struct ph_admin *admin, struct ph_bytes address, uint64_t raised_us)
 {
     const struct ph_address_row row = ph_address_row(ph_accounts_states(admin->accounts), address);
-    return ph_user_is_current(admin->accounts, row.previous) ? row.previous : row.id;
+    return raised_us < row.since_us && ph_user_is_current(admin->accounts, row.previous) ? row.previous
+                                                                                         : row.id;
 }
 
 /* A renamed account is still full. A removed one refuses no more mail. */
@@ -49,7 +50,8 @@ static bool has_room(const struct ph_admin *admin, const struct ph_problem *prob
 {
     PH_LOCAL_ARENA(arena);
     const struct ph_bytes name = ph_bytes_str(problem->subject);
-    const struct ph_id user = user_of(admin, name); /* any other owner of queued mail keeps its text */
+    /* Any other owner of queued mail keeps its text. */
+    const struct ph_id user = user_of(admin, name, problem->last_us);
     struct ph_error ignored = {0};
     if (problem->id == PH_PROBLEM_QUEUE_SHARE) {
         const bool is_renamed = ph_id_is_renamed(ph_accounts_states(admin->accounts), user);

@@ -5,6 +5,7 @@
 #include "account/record_rows.h"
 #include "auth/credential/tokens.h"
 #include "base/local.h"
+#include "mailbox/acl/other_users.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
 #include "store/account/quota_limit.h"
@@ -155,6 +156,17 @@ static void report_annotation(struct comparing *c, const struct ph_flat_row *row
                           owner == NULL ? "" : owner->user, "changed");
 }
 
+/* A subscription to another user's mailbox has that user's id in its NAME. */
+static struct ph_bytes subscribed_name(struct comparing *c, struct ph_id user, struct ph_bytes name)
+{
+    struct ph_bytes owner;
+    struct ph_bytes inner;
+    ph_other_users_parse(address_of(c, user), name, &c->arena, &owner, &inner);
+    return inner.len == name.len
+               ? name
+               : ph_other_users_replace(name, address_of(c, ph_id_stored(owner)), &c->arena);
+}
+
 /* Appends the text in FIELD of ROW to the scratch buffer, with an address in the place of an id. */
 static void put_field(struct comparing *c, const struct ph_flat_row *row, unsigned field)
 {
@@ -167,6 +179,8 @@ static void put_field(struct comparing *c, const struct ph_flat_row *row, unsign
     if (strcmp(table, "admintoken") == 0 && field == 1 && ph_id_is_set(ph_token_user(text))) {
         ph_buf_str(&c->scratch, PH_TOKEN_OF_USER);
         ph_buf_bytes(&c->scratch, address_of(c, ph_token_user(text)));
+    } else if (strcmp(table, "subscription") == 0 && field == 1) {
+        ph_buf_bytes(&c->scratch, subscribed_name(c, ph_id_stored(row->at[0].bytes), text));
     } else {
         ph_buf_bytes(&c->scratch, is_id ? address_of(c, ph_id_stored(text)) : text);
     }
