@@ -41,11 +41,11 @@ static int note_mapping(const struct ph_mapping *mapping, void *ctx)
     return PH_OK;
 }
 
-/* The forward of a user who has left comes before their own route. `user leave` lists the access before it adds that forward. */
+/* The forward of a user who has left comes before their own route. */
 static bool is_overridden(struct ph_operation *op, struct ph_id user, const struct ph_access_item *route)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    bool has_forward = json_object_get(op->request->arguments, "forward") != NULL;
+    bool has_forward = false;
     if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user.text, NULL, NULL)) {
         (void)!ph_mapping_list(accounts, ph_op_address(op, user), note_mapping, &has_forward, NULL);
     }
@@ -363,8 +363,9 @@ void ph_op_warn_of_remaining_access(struct ph_operation *op, struct ph_id user, 
         /* Any member of a shared mailbox may know its app passwords and tokens. */
         const bool is_common = is_shared && !has_party && strcmp(ph_json_text(entry, "kind"), "route") != 0;
         if ((is_common ||
-             ((is_route || has_party) && (party.len == 0 ? strcmp(ph_json_text(entry, "kind"), "journal") != 0
-                                                         : reaches(op, entry, party, mailbox.len > 0)))) &&
+             ((is_route || has_party) &&
+              (party.len == 0 ? !ph_bytes_has_word(PH_BYTES("journal forward"), ph_json_bytes(entry, "kind"))
+                              : reaches(op, entry, party, mailbox.len > 0)))) &&
             count++ < NAMED_MAX) {
             text =
                 ph_arena_printf(&op->arena, "%s%s%s%s%s%s%s%s", text, count == 1 ? "" : ", ",

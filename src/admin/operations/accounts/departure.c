@@ -3,7 +3,6 @@
 
 #include "account/address.h"
 #include "admin/account/rule_cleanup.h"
-#include "admin/operations/accounts/access.h"
 #include "admin/operations/policy/journal_address.h"
 #include "admin/operations/policy/rules.h"
 #include "base/local.h"
@@ -139,9 +138,6 @@ int ph_departure_end_access(struct ph_operation *op, struct ph_id user, enum ph_
     (void)ph_db_set_everywhere(was_everywhere);
     if (result != PH_OK) {
         return result;
-    }
-    if (!job.is_dry_run && event != PH_ACCOUNT_LOCKDOWN) {
-        ph_op_warn_of_remaining_access(op, user, PH_BYTES(""), PH_BYTES(""));
     }
     (void)ph_db_set_everywhere(was_reached);
     result = ph_op_hold_mail(op, user, held_state);

@@ -276,7 +276,7 @@ static int report_and_rename(struct renaming *r)
             "%s %s to %s, with its addresses, rules and users: %zu.\nThe old addresses are aliases, and both domains belong to the customer %s.",
             is_dry ? "This moves" : "Moved", from, to, r->users.count, text_of(r, customer)));
     PH_TRY(ph_op_report_rename(op, ph_address_join(PH_BYTES(""), r->move.from, &op->arena),
-                               ph_address_join(PH_BYTES(""), r->move.to, &op->arena)));
+                               ph_address_join(PH_BYTES(""), r->move.to, &op->arena), false));
     PH_TRY(!is_dry ? rename_domain(r, customer) : PH_OK);
     advise(r);
     return PH_OK;

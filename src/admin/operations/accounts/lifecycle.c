@@ -392,7 +392,7 @@ int ph_op_user_rename(struct ph_operation *op)
                        "%.160s became another account during the command: check it, and repeat the command",
                        ph_arena_strdup(&op->arena, from));
     }
-    PH_TRY(ph_op_report_rename(op, from, to));
+    PH_TRY(ph_op_report_rename(op, from, to, !keeps_old_address));
     if (is_dry) {
         return ph_user_rename_check(op->admin, from, to, op->err);
     }

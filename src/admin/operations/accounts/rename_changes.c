@@ -320,13 +320,12 @@ static int add_subaddresses(struct ph_operation *op, struct ph_bytes address, js
     return PH_OK;
 }
 
-int ph_op_report_rename(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to)
+int ph_op_report_rename(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to, bool frees_address)
 {
     const struct comparison ending = {op, from, to, true, json_array()};
     const struct comparison beginning = {op, to, from, false, json_array()};
     int result = compare(&ending);
-    result =
-        result == PH_OK && ph_op_flag(op, "no-alias") ? add_subaddresses(op, from, ending.texts) : result;
+    result = result == PH_OK && frees_address ? add_subaddresses(op, from, ending.texts) : result;
     result = result == PH_OK ? compare(&beginning) : result;
     ph_op_put_list(op, "ending", "These end with the rename:", ending.texts);
     ph_op_put_list(op, "beginning", "These begin with the rename:", beginning.texts);

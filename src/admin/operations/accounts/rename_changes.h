@@ -8,7 +8,8 @@
 
 /* Puts the lists "ending" and "beginning" into the result and its notice. Call it before the rename. FROM and TO are canonical:
  * two addresses, or twice "@domain". A caller with limited domains gets only the rules that those domains own. */
-int ph_op_report_rename(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to) PH_MUST_USE;
+int ph_op_report_rename(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to,
+                        bool frees_address) PH_MUST_USE;
 /* Returns the command of RULE, and its fields as that command lists them. */
 const char *ph_op_describe_rule(struct ph_operation *op, const struct ph_rule_type *type,
                                 const struct ph_rule *rule);

@@ -5,6 +5,7 @@
 #include "account/mapping/references.h"
 #include "account/user_name.h"
 #include "admin/account/withdrawn.h"
+#include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/accounts/missing_target.h"
 #include "admin/operations/policy/journal_address.h"
@@ -160,6 +161,9 @@ int ph_op_user_leave(struct ph_operation *op)
     PH_TRY(has_forward && !was_closed ? set_closed(op, user, PH_RECIPIENT_FORWARD_CHANGES) : PH_OK);
     PH_TRY(has_forward && !ph_op_flag(op, "dry-run") ? ph_mapping_add(accounts, &forward, op->err) : PH_OK);
     PH_TRY(set_closed(op, user, "1"));
+    if (!ph_op_flag(op, "dry-run")) {
+        ph_op_warn_of_remaining_access(op, user, PH_BYTES(""), PH_BYTES(""));
+    }
     ph_departure_put_notice(
         op, ph_arena_printf(
                 &op->arena,
