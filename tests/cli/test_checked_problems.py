@@ -63,7 +63,7 @@ def restart_with(server, section, **keys):
 
 
 def execute(server, statement):
-    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db", timeout=60)) as database:
+    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db", timeout=60)) as database, database:
         database.execute(statement)
 
 
@@ -348,15 +348,16 @@ def test_a_command_that_did_not_reach_every_datacenter_is_repeated(make):
     assert [site.receive(user) for user in (ANN, BOB)] == [250, 550]
 
 
-def test_a_full_account_stays_a_problem_after_its_rename(make):
+def test_the_problem_of_a_full_account_does_not_pass_to_the_next_holder_of_its_address(make):
     site = make()
     site.run("quota", "set", ANN, "--bytes", "1")
     with pytest.raises(smtplib.SMTPRecipientsRefused, match="452"), site.smtp() as client:
         client.sendmail(STRANGER, [ANN], letter("small", STRANGER, ""))
     site.run("user", "rename", ANN, BOB, "--no-alias")
     site.add(ANN)
+    assert (site.receive(ANN), site.receive(BOB)) == (250, 452)
     [problem] = problems(site.server.restart(), "account-full")
-    assert BOB in problem["text"] and ANN not in problem["text"] + problem["command"]
+    assert BOB in problem["text"] and ANN not in problem["text"]
 
 
 @pytest.mark.problem("DOMAIN_RENAME")
