@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A delivery reports a full account or a used share of the queue. Nothing reports that there is room again, so this checks those few. */
+#include <string.h>
+
+#include "account/address.h"
 #include "account/domain_tenure.h"
 #include "account/ids.h"
 #include "admin/problems/survey.h"
@@ -67,6 +70,30 @@ static bool has_room(const struct ph_admin *admin, const struct ph_problem *prob
             ph_quota_look(admin->mailboxes, user, &(struct ph_usage){1, problem->bytes}, &ignored) == PH_OK);
 }
 
+/* Moves the PROBLEM of a renamed account to its present address, because the old one may have another holder. */
+static void follow_rename(const struct ph_admin *admin, const struct ph_problem *problem)
+{
+    const struct ph_bytes old = ph_bytes_str(problem->subject);
+    const struct ph_bytes address = ph_user_name(admin->accounts, user_of(admin, old, problem->last_us));
+    const char *at = strstr(problem->text, problem->subject);
+    if (at == NULL || ph_bytes_eq(address, old)) {
+        return;
+    }
+    PH_LOCAL_ARENA(arena);
+    const uint64_t renamed_us = ph_address_row(ph_accounts_states(admin->accounts), address).since_us;
+    struct ph_problem moved = *problem;
+    moved.subject = ph_arena_strdup(&arena, address);
+    moved.domain = ph_arena_strdup(&arena, ph_domain_of(address));
+    moved.text = ph_arena_printf(&arena, "%.*s%s%s", (int)(at - problem->text), problem->text, moved.subject,
+                                 at + old.len);
+    moved.last_us = renamed_us > problem->last_us ? renamed_us : problem->last_us;
+    if (problem->id == PH_PROBLEM_ACCOUNT_FULL) {
+        moved.command = ph_arena_printf(&arena, "posthouse user list --long %s", moved.domain);
+    }
+    ph_problem_raise(admin->log, &moved);
+    ph_problem_clear(admin->log, problem->id, problem->subject);
+}
+
 void ph_survey_room(struct ph_survey *survey)
 {
     const struct ph_admin *admin = survey->op->admin;
@@ -77,9 +104,13 @@ void ph_survey_room(struct ph_survey *survey)
         const bool is_covered =
             survey->is_of_site || json_object_get(survey->domains, problem->domain) != NULL;
         const bool is_of_one = strcmp(problem->subject, "*") != 0;
-        if ((problem->id == PH_PROBLEM_ACCOUNT_FULL || problem->id == PH_PROBLEM_QUEUE_SHARE) && is_covered &&
-            is_of_one && has_room(admin, problem)) {
+        if ((problem->id != PH_PROBLEM_ACCOUNT_FULL && problem->id != PH_PROBLEM_QUEUE_SHARE) || !is_of_one) {
+            continue;
+        }
+        if (is_covered && has_room(admin, problem)) {
             ph_problem_clear(admin->log, problem->id, problem->subject);
+        } else {
+            follow_rename(admin, problem);
         }
     }
 }
