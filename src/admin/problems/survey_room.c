@@ -2,7 +2,7 @@
 /* A delivery reports a full account or a used share of the queue. Nothing reports that there is room again, so this checks those few. */
 #include <string.h>
 
-#include "account/address.h"
+#include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "account/ids.h"
 #include "admin/problems/survey.h"
