@@ -8,6 +8,7 @@
 #include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/accounts/missing_target.h"
+#include "admin/operations/accounts/rename_changes.h"
 #include "admin/operations/policy/journal_address.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
@@ -18,12 +19,11 @@ static bool is_closed(const struct ph_operation *op, struct ph_id user)
                                 NULL);
 }
 
-static int set_closed(struct ph_operation *op, struct ph_id user, const char *value)
+static int set_closed(const struct ph_account_job *job, const char *value)
 {
-    return ph_op_flag(op, "dry-run")
-               ? PH_OK
-               : ph_account_state_set(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_CLOSED, user.text,
-                                      ph_bytes_str(value), op->err);
+    return job->is_dry_run ? PH_OK
+                           : ph_account_state_set(ph_accounts_states(job->admin->accounts), PH_ACCOUNT_CLOSED,
+                                                  job->user.text, ph_bytes_str(value), job->err);
 }
 
 /* ---- Groups, and the forwards of colleagues ---- */
@@ -66,7 +66,7 @@ static int find_links(struct ph_operation *op, struct ph_id user, struct links *
     return PH_OK;
 }
 
-static int remove_links(struct ph_operation *op, const struct ph_reference *link)
+static int remove_links(struct ph_operation *op, const struct ph_reference *link, bool is_dry_run)
 {
     for (; link != NULL; link = link->next) {
         const char *member = link->mapping.type == PH_MAPPING_GROUP ? "groups" : "forwarded_by";
@@ -74,7 +74,7 @@ static int remove_links(struct ph_operation *op, const struct ph_reference *link
             json_object_set_new(op->result, member, json_array());
         }
         json_array_append_new(json_object_get(op->result, member), ph_op_string(link->mapping.source));
-        if (!ph_op_flag(op, "dry-run")) {
+        if (!is_dry_run) {
             PH_TRY(ph_withdrawn_note_mapping(op->admin, &link->mapping, op->err));
             PH_TRY(ph_reference_remove(op->admin->accounts, &link->mapping, op->err));
         }
@@ -154,14 +154,15 @@ int ph_op_user_leave(struct ph_operation *op)
     PH_TRY(has_forward ? check_forward(op, user, &forward) : ph_departure_check_postmaster(op, user));
     PH_TRY(ph_departure_check_journal(op, user));
     PH_TRY(find_links_of_james(op, user, has_forward, &links));
+    const struct ph_account_job job = ph_op_account_job(op, user);
     const bool was_closed = is_closed(op, user);
-    PH_TRY(has_forward && was_closed ? set_closed(op, user, PH_RECIPIENT_FORWARD_CHANGES) : PH_OK);
+    PH_TRY(has_forward && was_closed ? set_closed(&job, PH_RECIPIENT_FORWARD_CHANGES) : PH_OK);
     PH_TRY(ph_departure_end_access(op, user, PH_ACCOUNT_LEAVE, "scheduled"));
-    PH_TRY(remove_links(op, links.removable));
-    PH_TRY(has_forward && !was_closed ? set_closed(op, user, PH_RECIPIENT_FORWARD_CHANGES) : PH_OK);
-    PH_TRY(has_forward && !ph_op_flag(op, "dry-run") ? ph_mapping_add(accounts, &forward, op->err) : PH_OK);
-    PH_TRY(set_closed(op, user, "1"));
-    if (!ph_op_flag(op, "dry-run")) {
+    PH_TRY(remove_links(op, links.removable, job.is_dry_run));
+    PH_TRY(has_forward && !was_closed ? set_closed(&job, PH_RECIPIENT_FORWARD_CHANGES) : PH_OK);
+    PH_TRY(has_forward && !job.is_dry_run ? ph_mapping_add(accounts, &forward, op->err) : PH_OK);
+    PH_TRY(set_closed(&job, "1"));
+    if (!job.is_dry_run) {
         ph_op_warn_of_remaining_access(op, user, PH_BYTES(""), PH_BYTES(""));
     }
     ph_departure_put_notice(
@@ -194,11 +195,11 @@ int ph_departure_reopen(struct ph_operation *op, struct ph_id user)
         return PH_OK;
     }
     PH_TRY(find_links(op, user, &links));
-    PH_TRY(remove_links(op, links.removable));
-    PH_TRY(set_closed(op, user, PH_RECIPIENT_FORWARD_CHANGES));
+    PH_TRY(remove_links(op, links.removable, job.is_dry_run));
+    PH_TRY(set_closed(&job, PH_RECIPIENT_FORWARD_CHANGES));
     PH_TRY(ph_account_clear_kind(&job, PH_RECORD_FORWARDS));
-    PH_TRY(set_closed(op, user, ""));
-    ph_departure_put_notice(
+    PH_TRY(set_closed(&job, ""));
+    ph_op_add_notice(
         op, ph_arena_printf(&op->arena, "The user gets their own mail again, and has no forward.%s%s",
                             name_sources(op, " They were taken out of ", links.removable),
                             name_sources(op, " They are still the only member of ", links.last_members)));
