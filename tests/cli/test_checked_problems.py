@@ -336,16 +336,17 @@ def test_the_address_for_problems_gets_an_alias(make):
 
 
 @pytest.mark.problem("ACCOUNT")
-def test_a_command_that_did_not_reach_every_datacenter_is_repeated(make):
+def test_an_account_that_lost_its_name_is_renamed_and_resumed(make):
+    """The test stores the state that two datacenters leave when both give out a name."""
     site = make()
     site.run("user", "suspend", ANN)
-    execute(site.server, f"UPDATE annotation SET key = 'L/{ANN}', value = 'leave' WHERE key = 's/{ANN}'")
-    site.server.restart()
+    execute(site.server, "INSERT INTO annotation (mailboxId, key, value) "
+                         f"SELECT mailboxId, 'z/{ANN}', 'wanted@{DOMAIN}' FROM annotation WHERE key = 's/{ANN}'")
+    assert follow(site.server, assert_reported(site.server.restart(), "account", f"{ANN} has the mail"))["suspended"]
     site.run("user", "rename", ANN, BOB, "--no-alias")
     site.add(ANN)
-    follow(site.server, assert_reported(site.server, "account", f"`user leave` for {BOB}"))
-    assert_cleared(site.server, "account")
-    assert [site.receive(user) for user in (ANN, BOB)] == [250, 550]
+    with repairing(site.server, "account", f"{BOB} has the mail"):
+        site.run("user", "resume", BOB)
 
 
 def test_the_problem_of_a_full_account_does_not_pass_to_the_next_holder_of_its_address(make):
@@ -355,7 +356,7 @@ def test_the_problem_of_a_full_account_does_not_pass_to_the_next_holder_of_its_a
         client.sendmail(STRANGER, [ANN], letter("small", STRANGER, ""))
     site.run("user", "rename", ANN, BOB, "--no-alias")
     site.add(ANN)
-    assert (site.receive(ANN), site.receive(BOB)) == (250, 452)
+    assert [site.send(STRANGER, [user], letter("small"))[:3] for user in (ANN, BOB)] == ["250", "452"]
     [problem] = problems(site.server.restart(), "account-full")
     assert BOB in problem["text"] and ANN not in problem["text"]
 
