@@ -36,7 +36,7 @@ STEPS = [
     "redirecting-script ann", "deactivate-script ann", "delete-script ann", "point-alias sales ann", "remove-alias sales",
     "block ann", "unblock ann",
     "create-app-password ann", "revoke-app-password ann", "passwd ann", "revoke-tokens ann", "suspend ann", "customer-resumes ann",
-    "customer-unsets-policy ann", "customer-unsets-retention ann", "lockdown ann", "resume ann",
+    "customer-unsets-policy ann", "customer-unsets-retention ann", "lockdown ann", "passwd ann", "review ann", "resume ann",
     "hold ann", "release-holds ann", "submit ann busy", "queue-hold", "queue-release", "queue-retry", "queue-delete",
     *(f"set-and-unset ann {setting}" for setting in SETTINGS.split()),
     "set ann domain", "set-and-unset ann suspended-domain", "unset ann domain",

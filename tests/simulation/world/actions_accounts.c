@@ -241,6 +241,17 @@ static void end_access(const struct sim_step *step)
     (void)finish(event, NULL);
 }
 
+/* What an interrupted lockdown has left acts again. */
+static void review(const struct sim_step *step)
+{
+    struct sim_event *event = begin_step(step, "--keep all");
+    sim_possible_effect(event, SIM_FORWARDS, "", SIM_ON);
+    sim_possible_effect(event, SIM_REDIRECTS, "", SIM_ON);
+    sim_possible_effect(event, SIM_FILES, "", SIM_ON);
+    sim_possible_effect(event, SIM_SETTING, "vacation", SIM_ON);
+    (void)finish(event, NULL);
+}
+
 static void create_app_password(const struct sim_step *step)
 {
     struct sim_event *event = begin(step->server, step->action->command, step->words[0], "phone",
@@ -354,6 +365,7 @@ static const struct sim_action actions[] = {
     {"lockdown", "u", SIM_ACCESS, 3, end_access, "user lockdown",
      SUSPENDS | REVOKES | STOPS_FORWARDS | STOPS_REPLIES | ENDS_PASSWORD},
     {"leave", "u", SIM_ACCESS, 1, end_access, "user leave", SUSPENDS | REVOKES | STOPS_FORWARDS | CLOSES},
+    {"review", "u", SIM_ACCESS, 1, review, "user review"},
     {"resume", "u", SIM_ACCESS, 6, resume},
     {"create-app-password", "u", SIM_ACCESS, 4, create_app_password, "app-password create"},
     {"revoke-app-password", "u", SIM_ACCESS, 2, revoke_app_password, "app-password revoke"},
