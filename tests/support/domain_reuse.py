@@ -91,7 +91,8 @@ def check_the_next_customer_sees_nothing(site: Any) -> None:
     assert caller.get(f"/users/{SAME}/account")["earlier_ids"] == [] != host.get(f"/users/{SAME}/account")["earlier_ids"]
 
     whole = view(host)
-    assert len(whole["queue"]) == len(queued) and whole["statistics"] == before["statistics"] and whole["reports"]
+    assert (len(queued), len(whole["queue"])) == (4, 2)  # the quarantined mail has gone with the domain
+    assert whole["statistics"] == before["statistics"] and whole["reports"]
     assert all(MARKER in json.dumps(whole[kind]) for kind in ("trace", "audit", "tasks")) and host.get(f"/users/{GONE}/history")
 
     use_domain(site, caller, [NEW], "later")

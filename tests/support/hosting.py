@@ -126,22 +126,22 @@ def check_nobody_sends_as_an_isolated_domain(site):
 
 
 def check_a_catch_all_gives_no_address_of_another_domain(site):
-    ann, amy = customer(site, "a.catch.example", "ann", "amy")
     [bob] = customer(site, "b.catch.example", "bob")
     for domain in ("c", "d", "e"):
         customer(site, f"{domain}.catch.example")
     unused = "unused@a.catch.example"
-    aliases = [("@a", ann), ("old@a", unused), ("named@b", ann), ("both@b", ann), ("both@b", unused), ("@c", ann),
-               ("ceo@b", unused), ("chain@b", "old@a.catch.example"), ("@d", unused), ("@e", "@a.catch.example"),
-               ("team@b", bob), ("team@b", unused)]
-    for source, target in aliases:
+    for source in ("both@b", "ceo@b", "@d", "team@b"):  # a target may be missing only while its domain is outside
+        site.server.alias_add(f"{source}.catch.example", unused)
+    ann, amy = customer(site, "a.catch.example", "ann", "amy")
+    for source, target in [("@a", ann), ("named@b", ann), ("both@b", ann), ("@c", ann), ("chain@b", "ceo@b.catch.example"),
+                           ("@e", "@a.catch.example"), ("team@b", bob)]:
         site.server.alias_add(f"{source}.catch.example", target)
 
     def accepted(user, *names):
         senders = {name: f"{name}.catch.example" for name in names}
         return [name for name, sender in senders.items() if site.send(sender, [amy], letter("hello", sender), user)[0] == "2"]
 
-    own = ["any@a", "old@a", "named@b", "both@b", "any@c", "ann@e", "any@e"]
+    own = ["any@a", "named@b", "both@b", "any@c", "ann@e", "any@e"]
     assert accepted(ann, *own, "ceo@b", "ceo+tag@b", "chain@b", "any@d", "team@b") == own
     assert accepted(bob, "team@b") == []
     before = len(site.json("message", "list", ann))
@@ -295,8 +295,8 @@ def check_a_removal_names_the_mappings_of_other_domains(site):
     site.server.alias_add(f"staff@{domain}", OUTSIDE, "group")
     removed = [("direct@other.example", "alias", ann), ("chain@other.example", "alias", "direct@other.example"),
                ("tag@other.example", "alias", f"amy+x@{domain}"), ("two@other.example", "alias", f"both@{domain}"),
-               ("team@other.example", "group", amy), (bob, "forward", ann)]
-    kept = [("nobody@other.example", "alias", f"nobody@{domain}"), ("staff@other.example", "alias", f"staff@{domain}")]
+               ("team@other.example", "group", amy), (bob, "forward", ann), ("staff@other.example", "alias", f"staff@{domain}")]
+    kept = [("@other.example", "alias", f"@{domain}")]
     for address, kind, target in (*removed, *kept, ("team@other.example", "group", bob), (bob, "forward", bob)):
         site.server.alias_add(address, target, kind)
     site.run("domain", "set", domain, "--user-limit", "2")
@@ -307,11 +307,11 @@ def check_a_removal_names_the_mappings_of_other_domains(site):
     for answer in (site.json(*remove, "--dry-run"), site.json(*remove)):
         for key, expected in (("foreign_mappings_removed", removed), ("foreign_mappings_kept", kept)):
             assert sorted((one["address"], one["type"], one["target"]) for one in answer[key]) == sorted(expected)
-        assert "removed with its users: 6 (" in answer["warning"]
-        assert "still lead to it: 2 (" in answer["warning"]
+        assert "removed with the domain: 7 (" in answer["warning"]
+        assert "still lead to it: 1 (" in answer["warning"]
     assert "rules removed with the domain: 1 policy;" in answer["warning"]
     left = [one["address"] for one in site.json("alias", "list") if one["address"].endswith("@other.example")]
-    assert sorted(left) == ["nobody@other.example", "staff@other.example", "team@other.example"]
+    assert sorted(left) == ["@other.example", "team@other.example"]
 
 
 def check_a_full_domain_needs_attention(site):
