@@ -125,11 +125,13 @@ def test_a_group_is_no_way_into_another_domain(hosting):
     assert caller.status("PUT", f"/address/groups/readers@{OWN}/inner@{OWN}") == 204
     site.run("mailbox", "grant", other, "Work", f"group=readers@{OWN}", "lr")
     site.run("send-as", "grant", other, f"senders@{OWN}")
-    site.server.alias_add(f"info@{OTHER}", f"vacant@{OWN}")
-    for name in ("readers", "senders", "inner", "vacant"):
+    for name in ("readers", "senders", "inner"):
         assert caller.status("PUT", f"/address/groups/{name}@{OWN}/{user}") == 403
-    assert caller.status("PUT", f"/users/vacant@{OWN}", {"password": PASSWORD}) == 403
-    assert caller.status("POST", f"/users/{user}/rename/vacant@{OWN}") == 403
+    site.add(f"vacant@{OWN}")
+    site.server.alias_add(f"info@{OTHER}", f"vacant@{OWN}")
+    site.run("user", "remove", f"vacant@{OWN}", "--yes")
+    assert caller.status("PUT", f"/address/groups/vacant@{OWN}/{user}") == 204
+    assert f"info@{OTHER}" not in site.run("alias", "list")
     assert caller.status("PUT", f"/address/groups/open@{OWN}/{SLOW}") == 204
     for spelling in (other, other.upper(), f"{other}.", f"%3C{other}%3E"):
         assert caller.status("PUT", f"/policy/posters/open@{OWN}/{spelling}") == 403
