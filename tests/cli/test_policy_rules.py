@@ -178,11 +178,13 @@ def test_a_later_group_inherits_no_right(site, command):
         send-as grant {STAFF} {ANN}
         poster add {NEWS} {STAFF}
         poster add {STAFF} {ANN}
+        alias add --type group {NEWS} {ANN}
         alias add --type group {STAFF} {ANN}""")
     assert run(server, f"alias remove --type group {STAFF} {ANN}") == "" and len(all_rules(server)) == 4
     assert f"{STAFF} has no target left" in run(server, command)
     server.alias_add(STAFF, ANN, "group")
-    assert all_rules(server) == [f"poster {NEWS} {STAFF} removed", f"poster {STAFF} {ANN} active"]
+    assert all_rules(server) == [f"poster {NEWS} {STAFF} removed"]
+    assert [row["target"] for row in site.json("alias", "list", NEWS)] == [ANN] and site.receive(NEWS) == 550
 
 
 def test_a_new_user_keeps_the_rules_of_the_address_with_a_warning(site):

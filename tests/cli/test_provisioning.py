@@ -150,8 +150,8 @@ def test_pruning_covers_only_the_sections_and_domains_of_the_file(store):
     text = f"domains: [example.org]\nusers: [{USER}]\naliases:\nforwards:\nrules: {{sender: [], policy: []}}"
     assert commands(store, text) == []
     assert commands(store, text, "--prune") == [
-        "policy unset example.org outside-forwarding", f"user suspend {BOB}", f"alias remove @example.org {USER} --type alias",
-        f"alias remove {BOB} {USER} --type forward", f"alias remove info@example.org {USER} --type alias",
+        "policy unset example.org outside-forwarding", f"user suspend {BOB}", f"alias remove info@example.org {USER} --type alias",
+        f"alias remove {BOB} {USER} --type forward", f"alias remove @example.org {USER} --type alias",
         f"alias remove {BOB} {BOB} --type forward"]
     again = apply(store, text, "--prune")
     assert (again["changed"], again["unlisted_users"]) == (False, [BOB])

@@ -65,8 +65,7 @@ def check_rules_follow_a_rename_and_end_with_the_user(site):
     site.run("user", "rename", ANN, CY, "--no-alias")
     assert rules_in(site.json("user", "show", CY)) == OF_ANN
     assert rows(server, "policy list") == [f"{CY} spam tag", f"{DOMAIN} journal {CY}"]
-    assert rows(server, "route list") == [f"{user} smtp:old.example.net:25" for user in (ANN, CY)]
-    site.run("route", "remove", ANN)
+    assert rows(server, "route list") == [f"{CY} smtp:old.example.net:25"]
 
     assert f"the journal of {DOMAIN}" in site.refusal("user", "remove", CY)
     assert rules_in(site.json("user", "remove", CY, "--force", "--dry-run")) == OF_ANN
