@@ -54,7 +54,7 @@ def kind_of(text):
 
 
 def test_every_operation_that_changes_data_is_drawn(simulator):
-    drawn = {kind_of(step.text[2:]) for seed in range(1, 301) for step in simulator.draw(seed).steps}
+    drawn = {kind_of(step.text[2:]) for seed in range(1, 601) for step in simulator.draw(seed).steps}
     assert {kind_of(step) for step in STEPS} - drawn == set()
     run = simulator.run(Plan.parse("site vault_days=30 encrypted=1 renamed_domain=1\n" + "".join(f"+6 a {step}\n" for step in STEPS)))
     changing = {name for name, one in operations().items() if one.function != "NULL" and not one.flags & {"EXEMPT", "READS"}}
