@@ -143,7 +143,8 @@ static void put_records(struct fixture *f, const char *name, const char *person,
     put_credentials(f, name, person, INT64_C(1750000000000));
     put_state(f, PH_ACCOUNT_LIMITS, name, person);
     ph_user_plan_display_name(&f->plan, ID(name), ph_bytes_str(person));
-    ph_store_sent_count_set(&f->plan, name, &(struct ph_sent_count){.slot = 7, .recipients = count});
+    ph_store_sent_count_set(&f->plan, name,
+                            &(struct ph_sent_count){7, ph_uuid_gen_next(&f->mail.store.ids), count});
     apply(f);
     ph_test_mail_fill(&f->mail, name, count);
 }
