@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* For tests: makes an open SQLite store behave like a cluster in one respect, or any store fail. Only one store at a time, and no other thread may use it. */
+/* For tests: makes an open SQLite store behave like a cluster in one respect, or fail. Only one store at a time, and no other thread may use it. */
 #ifndef PH_DB_TEST_ENGINE_H
 #define PH_DB_TEST_ENGINE_H
 

@@ -13,6 +13,7 @@
 #include "account/records.h"
 #include "admin/core/operations.h"
 #include "db/account_index.h"
+#include "db/plan_observer.h"
 #include "db/test_engine.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/owner.h"
@@ -46,6 +47,8 @@ struct fixture {
     struct ph_buf said;
     struct ph_buf found;
     bool has_directory;
+    unsigned failing_write;
+    unsigned writes;
     struct ph_error err;
 };
 
@@ -72,6 +75,24 @@ static void note(const char *text, const char *statement, void *ctx)
     ph_buf_printf(ctx, "%s\n", text);
 }
 
+static void count_write(struct ph_plan *plan, void *ctx)
+{
+    struct fixture *f = ctx;
+    if (f->failing_write > 0 && ++f->writes >= f->failing_write) {
+        ph_plan_expire(plan, 1);
+    }
+}
+
+/* Makes that write and all later ones fail, or none for 0. Only Cassandra lets plans expire. */
+static void fail_from(struct fixture *f, unsigned write)
+{
+    f->failing_write = write;
+    f->writes = 0;
+    if (ph_db_traits(f->mail.store.db)->is_local) {
+        ph_test_engine_change(f->mail.store.db, (struct ph_test_engine_changes){.failing_write = write});
+    }
+}
+
 /* Runs the conversion as a new process would. */
 static int convert(struct fixture *f, unsigned failing_write)
 {
@@ -84,11 +105,12 @@ static int convert(struct fixture *f, unsigned failing_write)
                                    .clock = &ph_clock_system,
                                    .subaddress_separator = '+'};
     const struct ph_upgrade_report report = {.each = note, .ctx = &f->said};
-    ph_test_engine_change(admin.db, (struct ph_test_engine_changes){.failing_write = failing_write});
+    fail_from(f, failing_write);
     const int result = ph_upgrade_to_ids(
         &(struct ph_upgrade){.admin = &admin, .report = &report, .has_directory = f->has_directory}, &f->err);
-    ph_test_engine_change(admin.db, (struct ph_test_engine_changes){0});
-    if (result != PH_OK && strstr(f->err.text, "the test fails") == NULL) {
+    const bool was_interrupted = failing_write > 0 && f->writes >= failing_write;
+    fail_from(f, 0);
+    if (result != PH_OK && !was_interrupted) {
         fail_msg("%s", f->err.text);
     }
     return result;
@@ -258,6 +280,7 @@ static void interrupt_everywhere(void (*fill)(struct fixture *), void (*check)(s
         ph_plan_init(&f.plan, &f.mail.arena);
         ph_buf_init(&f.said, SIZE_MAX);
         ph_buf_init(&f.found, SIZE_MAX);
+        ph_db_observe_plans(f.mail.store.db, count_write, &f);
         open_accounts(&f);
         assert_int_equal(ph_domain_add(f.accounts, PH_BYTES("a.test"), &f.err), PH_OK);
         put_user(&f, CY, "cy");
