@@ -333,12 +333,38 @@ CASE(no_renames)
 
 /* ---- Al and Bo have swapped their addresses, so each one's id is the other's address ---- */
 
+struct catalog_move {
+    struct ph_plan *plan;
+    struct ph_id from;
+    struct ph_id to;
+};
+
+static int move_entry(const struct ph_record_entry *entry, void *ctx)
+{
+    const struct catalog_move *move = ctx;
+    const struct ph_bytes key = ph_arena_bytes(move->plan->arena, entry->key);
+    ph_record_put(move->plan, PH_RECORD_CATALOG, move->to, key,
+                  ph_arena_bytes(move->plan->arena, entry->value));
+    ph_record_remove(move->plan, PH_RECORD_CATALOG, move->from, key);
+    return PH_OK;
+}
+
+/* A catalog was stored under the account's key. */
+static void plan_catalog(struct fixture *f, const char *name, const char *key)
+{
+    assert_int_equal(ph_records_list(f->mail.store.db, PH_RECORD_CATALOG, ID(name), PH_BYTES(""), move_entry,
+                                     &(struct catalog_move){&f->plan, ID(name), ID(key)}, &f->err),
+                     PH_OK);
+}
+
 static void fill_swap(struct fixture *f)
 {
     put_user(f, BO, "al");
     put_records(f, BO, "al", 2);
     put_user(f, AL, "bo");
     put_records(f, AL, "bo", 3);
+    plan_catalog(f, BO, AL);
+    plan_catalog(f, AL, BO);
     put_mapping(f, BO, "forward:" AL);
     put_mapping(f, INFO, "alias:bo+tag@a.test");
     put_right(f, BO, "lr");
