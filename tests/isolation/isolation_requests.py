@@ -48,7 +48,7 @@ VALUES = {
     "part": ["count", "size"], "protocols": ["all", "imap"], "networks": ["all", "192.0.2.0/24"], "client": ["192.0.2.1"],
     "origin": ["smtp", "submission", "lmtp"], "state": ["held", "deferred", "undeliverable"], "status": ["completed"], "scope": ["expired"],
     "type": ["alias", "group", "forward", "change"], "action": "action",
-    "actor": ["token:bank.test", "token:host"], "operation": ["alias add"], "hop": ["default"],
+    "actor": ["token:bank.test", "token:host"], "operation": ["alias add"], "hop": ["default"], "keep": ["all", "forwards"],
 }  # fmt: skip
 # Arguments that the document calls optional, and without which a request does little. Other optional ones are rare.
 USUAL = {"action", "type", "user", "olderThan", "delayed", "activate", "force", "enabled", "textBody", "count", "text", "criteria",

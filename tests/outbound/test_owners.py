@@ -133,6 +133,15 @@ def test_a_journal_follows_a_rename(site):
     assert journal(site.folders(LOG)["INBOX"]) == [("hello", "smtp", BEA)] and site.inbox(AMY) == []
 
 
+def test_a_rename_to_a_reused_address_keeps_the_share_of_the_queue():
+    with contextlib.ExitStack() as stack:
+        site = make_site(stack, outbound={"owner_bytes": 4096})
+        assert submit(site, AL, [SLOW], "first") == OK
+        site.run("user", "remove", AMY)
+        site.run("user", "rename", AL, AMY)
+        assert submit(site, AMY, [SLOW], "second")[0] == "4"
+
+
 def test_each_owner_has_its_own_message_and_sender(site):
     members = [f"m{number}@{BANK}" for number in range(18)]
     site.run("user", "import", "-", stdin="".join(f"{one}:{{PLAIN}}{PASSWORD}\n" for one in members).encode())
@@ -291,6 +300,15 @@ def test_a_full_user_whose_forward_is_withheld_defers_nobody_else(site, command)
         refused = client.sendmail(STRANGER, [AMY, LIST, BEA], letter("both"))
     assert {address: code for address, (code, _) in refused.items()} == {AMY: 452, LIST: 452}
     assert (site.inbox(AMY), site.inbox(BEA)) == (["first"], ["both"])
+
+
+def test_a_rename_to_a_reused_address_keeps_the_share_of_the_queue():
+    with contextlib.ExitStack() as stack:
+        site = make_site(stack, outbound={"owner_bytes": 4096})
+        assert submit(site, AL, [SLOW], "first") == OK
+        site.run("user", "remove", AMY)
+        site.run("user", "rename", AL, AMY)
+        assert submit(site, AMY, [SLOW], "second")[0] == "4"
 
 
 def test_each_owner_has_a_share_of_the_queue():
