@@ -14,9 +14,11 @@ import sqlite3
 import pytest
 
 from support import lifecycle, logins
+from support.damage import change
 from support.jmap import Jmap
 from support.lifecycle import imap_of, shared
 from support.managesieve import ManageSieve
+from support.problems import repairing
 from support.process import until
 from support.push_service import subscribe
 from support.self_service import Page
@@ -211,3 +213,16 @@ def test_each_holder_sees_only_their_own_and_no_id_is_shown(site):
     shown["mail"] = repr([site.folders(user) for user in (OLD, NEW, FRIEND)])
     assert {name: found for name, text in shown.items() if (found := re.findall(r".{0,80}(?:#|%23)\d{16}", text))} == {}
     assert site.json("check") == []
+
+
+def test_the_remedy_for_a_damaged_hash_does_not_name_the_next_holder(site):
+    site.add(OLD)
+    site.server.stop()
+    change(site.server, "UPDATE user SET password = '$argon2id$damaged'")
+    site.server.start()
+    assert site.login(OLD) == logins.DENIED
+    with repairing(site.server, "password-hash", OLD):
+        site.run("user", "rename", OLD, NEW, "--no-alias")
+    assert site.login(NEW) == logins.DENIED
+    with repairing(site.server, "password-hash", NEW):
+        site.server.user_passwd(NEW, PASSWORD)
