@@ -125,9 +125,7 @@ static int check_removed(const struct ph_migration_store *store, struct ph_id us
 {
     struct ph_account_states *states = ph_mailboxes_account_states(store->mailboxes);
     struct ph_error cause = {0};
-    const bool has_ended = ph_id_eq(ph_address_row(states, ph_id_address(states, user)).previous, user) &&
-                           !ph_id_is_current(states, user);
-    const int result = has_ended ? ph_store_user_check(store->db, user, &cause) : PH_OK;
+    const int result = ph_id_has_ended(states, user) ? ph_store_user_check(store->db, user, &cause) : PH_OK;
     *out_is_removed = result == PH_ENOTFOUND;
     return result == PH_OK || *out_is_removed ? PH_OK : ph_fail(err, result, "%s", cause.text);
 }
