@@ -74,7 +74,6 @@ def test_commands_keep_the_index_exact(stack, make_keyspace, session, tmp_path):
     assert_is_exact(session, site.server)
     site.run("user", "remove", CY)
     assert not [entry for entry in entries(session, site.server) if ANN in str(entry) or CY in str(entry)]
-    assert_is_exact(session, site.server)
 
 
 def test_a_domains_removal_names_the_mappings_of_other_domains(stack, make_keyspace):

@@ -176,11 +176,11 @@ def test_a_folder_and_a_user_can_be_removed_while_mail_keeps_arriving(pair):
 
 
 @pytest.fixture(scope="module")
-def relayed(make_keyspace, node, session):
+def relayed(make_keyspace, node, shared_session):
     """A server, and `late`, whose commands reach its keyspace through a relay."""
     settings = make_keyspace(profile="deferred")
     keyspace = settings["cassandra"]["keyspace"]
-    with Server(settings) as server, contextlib.closing(CqlRelay(node, session, DATACENTER)) as relay, \
+    with Server(settings) as server, contextlib.closing(CqlRelay(node, shared_session, DATACENTER)) as relay, \
             contextlib.closing(Server(on_cassandra(relay, keyspace, profile="deferred"))) as late:  # fmt: skip
         server.domain_add(DOMAIN)
         yield types.SimpleNamespace(server=server, late=late, relay=relay, keyspace=keyspace)
