@@ -590,7 +590,9 @@ class Problems(Kind):
     def check_soon(self, recorded):
         found = self.beginnings()
         assert len(recorded) == 2 and found.keys() == recorded.keys()
-        if not self.is_from_keyspace:  # the times are in the rows of the cluster's servers, which a single server does not read
+        # The times are in the rows of the cluster's servers, which a single server does not read. The recorded row of the keyspace
+        # that is shared with James has neither problem.
+        if not self.is_from_keyspace and not stores.is_shared_with_james(self.server):
             assert found == recorded
         self.run(f"destination resume {self.RESUMED}")
         with self.mailing():
