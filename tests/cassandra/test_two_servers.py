@@ -16,6 +16,7 @@ import pytest
 from cassandra.query import BatchStatement, BatchType
 from one_node import DATACENTER, DOMAIN, make_old, on_cassandra
 
+from support import preload
 from support.account import Account
 from support.cql_relay import CqlRelay, unknown_error
 from support.imap import Client
@@ -215,12 +216,16 @@ def test_another_server_completes_an_interrupted_removal(relayed, session):
     assert b"the removal of" not in server.cli("attention", check=False).stdout
 
 
-def test_a_late_password_does_not_bring_a_removed_user_back(relayed, session):
+def test_a_late_password_does_not_bring_a_removed_user_back(relayed, session, monkeypatch):
+    """The relay holds the write after it got its timestamp. With a clock that is ahead, it is as if it had waited for the read before."""
     server, user, stolen = relayed.server, new_user(relayed.server), "another-horse-battery"
+    ahead = 10
+    monkeypatch.setattr(relayed.late, "prefix", preload.prefix(preload.CLOCK_OFFSET, relayed.late.directory, CLOCK_OFFSET_SECONDS=ahead))
     overtaken(relayed, r"UPDATE \w+\.user SET passwd", lambda: server.user_remove(user),
               "user", "passwd", user, "--password-stdin", stdin=stolen.encode())
     row = f"SELECT name FROM {relayed.keyspace}.user WHERE name = '{user}'"
     assert session.execute(row).one(), "the write came after the removal"
+    time.sleep(ahead)
     server.restart()
     assert offer(server, user) == 550 and user not in users_of(server)
     with pytest.raises(poplib.error_proto):
