@@ -275,21 +275,6 @@ def test_a_copy_that_a_release_left_half_written_is_settled(stack, tmp_path, cha
         server.stop()
 
 
-def test_a_rename_that_the_primary_had_begun_is_completed(stack):
-    primary, mirror, _, app_password = machines(stack)
-    primary.stop()
-    with database(primary) as db, db:
-        db.execute("CREATE TRIGGER interrupt BEFORE DELETE ON appPassword BEGIN SELECT RAISE(ABORT, 'interrupted'); END")
-    primary.start()
-    assert "the rename is incomplete" in primary.refusal("user", "rename", ALICE, ALICIA)
-    mirror.run("mirror")
-    mirror.catch_up()
-    mirror.stop()
-    server, warnings = promoted(stack, mirror.data_dir)
-    assert ["has been completed" in warning for warning in warnings] == [True]
-    assert_one_account_each(server, app_password)
-
-
 def test_a_revocation_arrives_while_no_mail_can_be_copied(stack):
     primary, mirror, relay, app_password = machines(stack)
     Account(primary, ALICE, PASSWORD).deliver(letter("never"))

@@ -235,7 +235,7 @@ def test_revocations_are_listed_after_a_rename_on_the_new_primary(pair):
     target.cli("user", "rename", CAROL, CAROL2, "--no-alias")
     target.cli("app-password", "create", CAROL2, "tablet")
     target.cli("mailbox", "grant", BOB, "INBOX", ALICE, "lr")
-    assert sorted(changes(recover(target, source.data_dir))) == [f"app password phone of {CAROL2}: revoked",
+    assert sorted(changes(recover(target, source.data_dir))) == [f"app password {CAROL2} phone: removed",
                                                                  f"share Board of {BOB} with {CAROL2}: revoked"]
 
 

@@ -311,7 +311,6 @@ def test_a_rule_that_named_a_removed_user_gives_the_next_holder_nothing(site):
     site.add(BOB)
     site.run("backup", site.backups / "domain")
     site.run("alias", "remove", "--type", "group", BOARD, ANN)
-    site.run("poster", "remove", BOARD, BOB, "--open")
     assert site.json("poster", "list") == []
     restore(site)
     assert [item["state"] for item in site.json("poster", "list")] == ["removed"]

@@ -114,6 +114,10 @@ def test_a_lost_row_gives_no_mail_to_the_previous_holder_of_an_address(site, tmp
     _, errors = restore(site, tmp_path / "backups")
     assert b"1 message not recovered" in errors
     assert numbers_of(site, USER, tmp_path / "out") == [0]
+    site.user_add("second@example.org", PASSWORD)
+    [old] = site.data_dir.glob("before-restore-*")
+    site.cli("mirror", "recover", old, "--user", USER, "--into", "second@example.org", check=False)
+    assert numbers_of(site, "second@example.org", tmp_path / "out") == [4]
 
 
 def test_a_lost_domain_with_only_renamed_users_is_added(site, tmp_path):

@@ -168,19 +168,38 @@ int ph_recovery_domains(struct ph_recovery_run *run)
     return PH_OK;
 }
 
+struct choice {
+    struct ph_recovery_run *run;
+    struct ph_bytes name;
+};
+
+/* A damaged store may have lost the row of the address. */
+static int choose_if_named(struct ph_id user, void *ctx)
+{
+    const struct choice *choice = ctx;
+    struct ph_recovery_run *run = choice->run;
+    if (ph_bytes_eq(ph_id_address(run->states, user), choice->name)) {
+        run->chosen = ph_id_copy(run->arena, user);
+    }
+    return PH_OK;
+}
+
 int ph_recovery_choose(struct ph_recovery_run *run)
 {
     struct ph_recovery_account account;
-    struct ph_bytes name = {0};
-    PH_TRY(ph_address_canonical(ph_bytes_str(run->recovery->user), run->arena, &name, run->err));
-    const struct ph_address_row row = ph_address_row(run->states, name);
+    struct choice choice = {run};
+    PH_TRY(ph_address_canonical(ph_bytes_str(run->recovery->user), run->arena, &choice.name, run->err));
+    const struct ph_address_row row = ph_address_row(run->states, choice.name);
     const int result = ph_store_user_check(run->old.db, row.id, run->err);
-    if (result == PH_ENOTFOUND && !ph_id_is_set(row.previous)) {
-        return ph_fail(run->err, result, "the old store has no user %.120s", run->recovery->user);
-    }
+    PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
     run->chosen = result == PH_OK ? row.id : row.previous;
-    return result == PH_OK || result == PH_ENOTFOUND ? ph_recovery_locate(run, run->chosen, &account)
-                                                     : result;
+    if (!ph_id_is_set(run->chosen)) {
+        PH_TRY(
+            ph_store_user_each(run->old.db, PH_BYTES(""), PH_BYTES(""), choose_if_named, &choice, run->err));
+    }
+    return ph_id_is_set(run->chosen)
+               ? ph_recovery_locate(run, run->chosen, &account)
+               : ph_fail(run->err, PH_ENOTFOUND, "the old store has no user %.120s", run->recovery->user);
 }
 
 const char *ph_recovery_advice(struct ph_recovery_run *run, const struct ph_recovery_account *account)

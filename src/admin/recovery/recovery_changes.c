@@ -44,6 +44,16 @@ static int read_live_table(void *ctx, const char *table, struct ph_buf *out, str
 
 /* ---- Users ---- */
 
+/* Returns the live address of a user who has an account here, because the old one may be another person's. Else the old store's. */
+static struct ph_bytes live_address(void *ctx, struct ph_id id)
+{
+    struct ph_recovery_run *run = ((const struct describing *)ctx)->run;
+    struct ph_recovery_account account;
+    const bool is_here = ph_store_user_check(run->old.db, id, NULL) == PH_OK &&
+                         ph_recovery_locate(run, id, &account) == PH_OK && account.user != NULL;
+    return is_here ? ph_bytes_str(account.user) : ph_arena_bytes(run->arena, ph_id_address(run->states, id));
+}
+
 /* A row starts with the id, and then has the password and its algorithm. */
 static bool has_same_password(const struct describing *d, const struct ph_flat_row *old, struct ph_id user)
 {
@@ -107,12 +117,14 @@ static int describe_rename(struct describing *d, struct ph_id id)
 
 /* ---- Mappings, states and rules ---- */
 
-/* Returns the address of a reference in the old store, or the last one. */
-static const char *address_of(const struct ph_recovery_run *run, struct ph_bytes reference)
+/* Returns the address of a reference. It keeps its subaddress unless the user has another address here. */
+static const char *address_of(struct describing *d, struct ph_bytes reference)
 {
-    const struct ph_bytes address = ph_reference_follow(run->states, reference, run->arena);
-    return text_of(run, address.len > 0 ? address
-                                        : ph_id_address(run->states, ph_reference_id(reference, run->arena)));
+    const struct ph_recovery_run *run = d->run;
+    const struct ph_id id = ph_reference_id(reference, run->arena);
+    const struct ph_bytes live = live_address(d, id);
+    const struct ph_bytes old = ph_reference_follow(run->states, reference, run->arena);
+    return text_of(run, old.len > 0 && ph_bytes_eq(live, ph_id_address(run->states, id)) ? old : live);
 }
 
 /* A row has the two parts of the source's id, and the target after its type and a colon. */
@@ -125,8 +137,8 @@ static void describe_mapping(struct describing *d, const struct ph_flat_row *row
     const char *source =
         ph_arena_printf(run->arena, "%s@%s", text_of(run, row->at[0].bytes), text_of(run, row->at[1].bytes));
     report(d, has_type ? text_of(run, ph_bytes_first(mapping, colon)) : "alias",
-           ph_arena_printf(run->arena, "%s to %s", address_of(run, ph_bytes_str(source)),
-                           address_of(run, has_type ? ph_bytes_from(mapping, colon + 1) : mapping)),
+           ph_arena_printf(run->arena, "%s to %s", address_of(d, ph_bytes_str(source)),
+                           address_of(d, has_type ? ph_bytes_from(mapping, colon + 1) : mapping)),
            verb);
 }
 
@@ -241,8 +253,8 @@ static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
 int ph_recovery_changes(struct ph_recovery_run *run)
 {
     struct describing d = {run, PH_BUF(SIZE_MAX)};
-    const struct ph_baseline_comparison comparison = {&run->baseline, &run->old, read_live_table,
-                                                      report,         describe,  &d};
+    const struct ph_baseline_comparison comparison = {
+        &run->baseline, &run->old, read_live_table, report, describe, live_address, &d};
     const int result = ph_baseline_compare(&comparison, run->err);
     ph_buf_wipe(&d.live_users);
     return result;

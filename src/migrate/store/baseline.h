@@ -78,6 +78,8 @@ struct ph_baseline_comparison {
     /* Gets the changed rows of the tables user and rrt, and the account states in annotation, instead of CHANGE. */
     int (*describe)(void *ctx, const char *table, const struct ph_flat_row *source,
                     const struct ph_flat_row *released);
+    /* Returns the address under which the operator finds USER. It lasts as long as the comparison. */
+    struct ph_bytes (*address_of)(void *ctx, struct ph_id user);
     void *ctx;
 };
 /* Reports the accounts and settings that the source changed after the baseline, unless the released store has the same change. */

@@ -102,7 +102,7 @@ int ph_baseline_read_table(const struct ph_migration_store *store, struct ph_byt
 struct owner {
     struct ph_uuid id;
     const char *kind; /* NULL: an index of other annotations */
-    const char *user;
+    struct ph_id user;
 };
 
 struct comparing {
@@ -115,7 +115,7 @@ struct comparing {
 
 static struct ph_bytes address_of(const struct comparing *c, struct ph_id user)
 {
-    return ph_id_address(ph_mailboxes_account_states(c->comparison->source->mailboxes), user);
+    return c->comparison->address_of(c->comparison->ctx, user);
 }
 
 static void note_index(struct ph_uuid id, void *ctx)
@@ -136,9 +136,8 @@ static void note_owners(struct comparing *c, const struct ph_flat_rows *users)
         }
         for (size_t i = 0; kind->owner == PH_OWNER_ID && kind->label != NULL && i < users->list.count; i++) {
             const struct ph_id user = ph_id_stored(ph_flat_rows_at(users, i).at[0].bytes);
-            ph_array_push(&c->owners,
-                          (struct owner){ph_record_rows_id((enum ph_record_id)kind->id, user), kind->label,
-                                         ph_arena_strdup(&c->arena, address_of(c, user))});
+            ph_array_push(&c->owners, (struct owner){ph_record_rows_id((enum ph_record_id)kind->id, user),
+                                                     kind->label, ph_id_copy(&c->arena, user)});
         }
     }
     qsort(c->owners.items, c->owners.count, sizeof c->owners.items[0], ph_compare_ids);
@@ -151,9 +150,9 @@ static void report_annotation(struct comparing *c, const struct ph_flat_row *row
     if (owner != NULL && owner->kind == NULL) {
         return;
     }
-    c->comparison->change(c->comparison->ctx,
-                          owner == NULL ? "other settings or mailbox metadata" : owner->kind,
-                          owner == NULL ? "" : owner->user, "changed");
+    c->comparison->change(
+        c->comparison->ctx, owner == NULL ? "other settings or mailbox metadata" : owner->kind,
+        owner == NULL ? "" : ph_arena_strdup(&c->arena, address_of(c, owner->user)), "changed");
 }
 
 /* A subscription to another user's mailbox has that user's id in its NAME. */

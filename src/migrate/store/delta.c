@@ -195,6 +195,7 @@ int ph_deltas_apply(struct ph_migration *m, const struct ph_flat_rows *deltas, b
     if (result == PH_OK && *is_exact && mailboxes.count > 0) {
         result = try_deltas(m, mailboxes.items, mailboxes.count, verifies_present, is_exact);
     }
+    const size_t removals = m->pass->removals.list.count;
     for (size_t i = 0; result == PH_OK && i < mailboxes.count; i++) {
         const struct changed_mailbox *one = &mailboxes.items[i];
         if (*is_exact) {
@@ -202,5 +203,7 @@ int ph_deltas_apply(struct ph_migration *m, const struct ph_flat_rows *deltas, b
         }
         result = !*is_exact || one->needs_listing ? ph_mailbox_sync(m, &one->row) : PH_OK;
     }
+    /* A listing is newer than the changes. What it lacks may have moved, or have been removed with its user. */
+    m->pass->has_gap |= *is_exact && m->pass->removals.list.count > removals;
     return result;
 }
