@@ -295,7 +295,7 @@ def check_a_deputy(one, other):
     one.cli("mailbox", "grant", "--", owner, "Private", f"-{ann}", "lrswite")
     for words, cause in [((owner,), b"another user"), ((ann, "--until", "2020-01-01"), b"has passed"),
                          ((ann, "--until", "3d"), b"expected a day"), ((ann, "--until", "2099-02-30"), b"expected a day"),
-                         ((ann, "--until", ""), b"until"), ((renamed,), b"no user")]:
+                         ((ann, "--until", ""), b"until"), ((renamed,), b"does not exist")]:
         refusal = one.cli("deputy", "add", owner, *words, check=False).stderr
         assert cause in refusal, refusal
     one.cli("deputy", "add", owner, ann, "--send-as", "--until", "2099-01-15")

@@ -131,12 +131,13 @@ def check_both_follow_the_account(first, second):
     renamed = f"new-{user}"
     first.cli("user", "rename", user, renamed, "--no-alias", timeout=120)
     first.user_add(user, PASSWORD)
-    assert not console.is_signed_in()
+    until(lambda: renamed in str(console.call("GET", "/session")))
     assert Console(first).attempt(renamed) == (401, True)
     assert Console(first).attempt(renamed, code=codes[0]) == (200, False)
     assert logins.with_password(first, "imap", renamed, PASSWORD) == logins.DENIED
     first.user_remove(renamed)
     first.user_add(renamed, PASSWORD)
+    until(lambda: not console.is_signed_in())
     for newcomer in (user, renamed):
         shown = cli(first, "user", "show", newcomer)
         assert (shown["administrator"], shown["second_factor"]) == (None, "none")
