@@ -116,8 +116,8 @@ def test_a_lost_row_gives_no_mail_to_the_previous_holder_of_an_address(site, tmp
     assert numbers_of(site, USER, tmp_path / "out") == [0]
     site.user_add("second@example.org", PASSWORD)
     [old] = site.data_dir.glob("before-restore-*")
-    site.cli("mirror", "recover", old, "--user", USER, "--into", "second@example.org", check=False)
-    assert numbers_of(site, "second@example.org", tmp_path / "out") == [4]
+    result = site.cli("mirror", "recover", old, "--user", USER, "--into", "second@example.org", check=False)
+    assert numbers_of(site, "second@example.org", tmp_path / "out") == [4], result.stderr
 
 
 def test_a_lost_domain_with_only_renamed_users_is_added(site, tmp_path):
