@@ -52,6 +52,8 @@ int ph_recovery_provide(struct ph_recovery_run *run, struct ph_id id,
                         struct ph_recovery_account *out_account) PH_MUST_USE;
 /* Adds the domains that only the old store has. */
 int ph_recovery_domains(struct ph_recovery_run *run) PH_MUST_USE;
+/* Gives an address to the users whose address a damaged old store has lost. It writes to that store, which is a temporary copy. */
+int ph_recovery_name_users(struct ph_recovery_run *run) PH_MUST_USE;
 /* Applies recovery->user and recovery->into. PH_ENOTFOUND: either user. */
 int ph_recovery_choose(struct ph_recovery_run *run) PH_MUST_USE;
 /* Says why ACCOUNT has no user, and what to do. */

@@ -138,6 +138,7 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
                                   .arena = &arena,
                                   .err = err};
     int result = begin(&run);
+    result = result == PH_OK && recovery->lacks_settings ? ph_recovery_name_users(&run) : result;
     result = result == PH_OK && recovery->user != NULL ? ph_recovery_choose(&run) : result;
     result = result == PH_OK && run.restore != NULL
                  ? ph_recovery_skip_damage(&run, ph_recovery_domains(&run), "domains")

@@ -168,38 +168,44 @@ int ph_recovery_domains(struct ph_recovery_run *run)
     return PH_OK;
 }
 
-struct choice {
-    struct ph_recovery_run *run;
-    struct ph_bytes name;
-};
-
-/* A damaged store may have lost the row of the address. */
-static int choose_if_named(struct ph_id user, void *ctx)
+/* An id is neither current nor ended if the row of its address is lost. It gets that address, or a spare one if another user has it. */
+static int name_if_lost(struct ph_id user, void *ctx)
 {
-    const struct choice *choice = ctx;
-    struct ph_recovery_run *run = choice->run;
-    if (ph_bytes_eq(ph_id_address(run->states, user), choice->name)) {
-        run->chosen = ph_id_copy(run->arena, user);
+    struct ph_recovery_run *run = ctx;
+    if (ph_id_is_current(run->states, user) || ph_id_has_ended(run->states, user)) {
+        return PH_OK;
     }
-    return PH_OK;
+    const char *first = ph_arena_strdup(run->arena, ph_id_address(run->states, user));
+    struct ph_bytes address = ph_bytes_str(first);
+    int result;
+    for (unsigned i = 1;
+         (result = ph_store_user_check(run->old.db, ph_id_of(run->states, address), run->err)) == PH_OK;
+         i++) {
+        address = ph_bytes_str(ph_arena_printf(run->arena, "recovered%u.%s", i, first));
+    }
+    return result == PH_ENOTFOUND
+               ? ph_id_rename(run->recovery->old->accounts, user, address, PH_NO_ID, run->err)
+               : result;
+}
+
+int ph_recovery_name_users(struct ph_recovery_run *run)
+{
+    return ph_store_user_each(run->old.db, PH_BYTES(""), PH_BYTES(""), name_if_lost, run, run->err);
 }
 
 int ph_recovery_choose(struct ph_recovery_run *run)
 {
     struct ph_recovery_account account;
-    struct choice choice = {run};
-    PH_TRY(ph_address_canonical(ph_bytes_str(run->recovery->user), run->arena, &choice.name, run->err));
-    const struct ph_address_row row = ph_address_row(run->states, choice.name);
+    struct ph_bytes name = {0};
+    PH_TRY(ph_address_canonical(ph_bytes_str(run->recovery->user), run->arena, &name, run->err));
+    const struct ph_address_row row = ph_address_row(run->states, name);
     const int result = ph_store_user_check(run->old.db, row.id, run->err);
-    PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
-    run->chosen = result == PH_OK ? row.id : row.previous;
-    if (!ph_id_is_set(run->chosen)) {
-        PH_TRY(
-            ph_store_user_each(run->old.db, PH_BYTES(""), PH_BYTES(""), choose_if_named, &choice, run->err));
+    if (result == PH_ENOTFOUND && !ph_id_is_set(row.previous)) {
+        return ph_fail(run->err, result, "the old store has no user %.120s", run->recovery->user);
     }
-    return ph_id_is_set(run->chosen)
-               ? ph_recovery_locate(run, run->chosen, &account)
-               : ph_fail(run->err, PH_ENOTFOUND, "the old store has no user %.120s", run->recovery->user);
+    run->chosen = result == PH_OK ? row.id : row.previous;
+    return result == PH_OK || result == PH_ENOTFOUND ? ph_recovery_locate(run, run->chosen, &account)
+                                                     : result;
 }
 
 const char *ph_recovery_advice(struct ph_recovery_run *run, const struct ph_recovery_account *account)

@@ -18,7 +18,6 @@
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/subscriptions.h"
-#include "store/account/user.h"
 #include "store/mailbox/path.h"
 #include "store/message/state.h"
 
@@ -449,17 +448,7 @@ static int recover_account(struct ph_id user, void *ctx)
     return result;
 }
 
-/* An id is neither current nor ended if a damaged store has lost the row of its address. */
-static int recover_if_unlisted(struct ph_id user, void *ctx)
-{
-    const struct ph_recovery_run *run = ctx;
-    return ph_id_is_current(run->states, user) || ph_id_has_ended(run->states, user)
-               ? PH_OK
-               : recover_account(user, ctx);
-}
-
 int ph_recovery_mail(struct ph_recovery_run *run)
 {
-    PH_TRY(ph_user_list(run->recovery->old->accounts, PH_BYTES(""), recover_account, run, run->err));
-    return ph_store_user_each(run->old.db, PH_BYTES(""), PH_BYTES(""), recover_if_unlisted, run, run->err);
+    return ph_user_list(run->recovery->old->accounts, PH_BYTES(""), recover_account, run, run->err);
 }
