@@ -100,7 +100,7 @@ def test_missing_targets_and_catch_alls(server):
 @pytest.mark.peer
 def test_every_bad_line_is_named(server, tmp_path):
     good = dovecot_hash("SHA512-CRYPT")
-    server.cli("alias", "add", "alias@example.org", "ida@example.org")
+    server.cli("alias", "add", "alias@example.org", "/dev/null")
     bad = {
         f"IDA@example.org:{good}": "duplicate of line 1",
         "b@example.org hidden-secret": "expected user:password",
