@@ -8,7 +8,7 @@ _posthouse() {
         [dkim]="generate import activate list remove"
         [ldap]="lookup link"
         [certificate]="list renew remove"
-        [user]="add remove leave lockdown list passwd invite show set suspend resume rename revoke-tokens verify logins import export"
+        [user]="add remove leave lockdown review list passwd invite show set suspend resume rename revoke-tokens verify logins import export"
         [alias]="add remove list import"
         [quota]="set list show"
         [vacation]="show set end"
@@ -53,7 +53,7 @@ _posthouse() {
         ["domain remove"]=" --yes --dry-run --with-users --force"
         ["domain rename"]=" --yes --dry-run"
         ["domain list"]=" --totals"
-        ["domain set"]=" --dry-run --isolation --user-limit --total-bytes --total-messages --force --customer"
+        ["domain set"]=" --dry-run --isolation --user-limit --total-bytes --total-messages --same-owner --force --customer"
         ["reports"]=" --mailbox --user --until --since"
         ["dkim generate"]=" --selector --algorithm"
         ["dkim activate"]=" --force"
@@ -63,8 +63,9 @@ _posthouse() {
         ["user remove"]=" --yes --dry-run --force"
         ["user leave"]=" --yes --dry-run --forward --force"
         ["user lockdown"]=" --dry-run"
+        ["user review"]=" --keep"
         ["user list"]=" --largest --long"
-        ["user passwd"]=" --password-stdin --revoke-tokens"
+        ["user passwd"]=" --password-stdin"
         ["user invite"]=" --for"
         ["user set"]=" --protocols --display-name --networks --oidc-subject"
         ["user rename"]=" --dry-run --no-alias"
@@ -164,7 +165,7 @@ _posthouse() {
         ["problem accept"]=" --undo"
         ["status"]=" --full"
     )
-    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--exclude]=PATTERN [--scheme]=NAME [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=TARGET [--keep]=NUMBER [--at]=TIME [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--encryption-key]=FILE [--acme]=CA [--acme-ca-file]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--token-file]=FILE [--oauth]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--protocols]=LIST [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--reason]=TEXT [--from]=VALUE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--actor]=NAME [--operation]=NAME [--since]=DATE [--message-id]=TEXT [--text]=TEXT [--larger]=SIZE [--smaller]=SIZE [--largest]=NUMBER [--export]=DIRECTORY [--selector]=NAME [--algorithm]=NAME [--script]=FILE [--sieve-port]=PORT [--display-name]=NAME [--role]=ROLE [--access]=TEXT [--networks]=LIST [--for]=DURATION [--oidc-subject]=SUB [--forward]=ADDRESS [--origin]=NAME [--client]=IP [--isolation]=WORD [--user-limit]=NUMBER [--total-bytes]=SIZE [--total-messages]=NUMBER [--into]=NAME [--customer]=NAME )
+    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--exclude]=PATTERN [--scheme]=NAME [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=TARGET [--keep]=VALUE [--at]=TIME [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--encryption-key]=FILE [--acme]=CA [--acme-ca-file]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--token-file]=FILE [--oauth]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--protocols]=LIST [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--reason]=TEXT [--from]=VALUE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--actor]=NAME [--operation]=NAME [--since]=DATE [--message-id]=TEXT [--text]=TEXT [--larger]=SIZE [--smaller]=SIZE [--largest]=NUMBER [--export]=DIRECTORY [--selector]=NAME [--algorithm]=NAME [--script]=FILE [--sieve-port]=PORT [--display-name]=NAME [--role]=ROLE [--access]=TEXT [--networks]=LIST [--for]=DURATION [--oidc-subject]=SUB [--forward]=ADDRESS [--origin]=NAME [--client]=IP [--isolation]=WORD [--user-limit]=NUMBER [--total-bytes]=SIZE [--total-messages]=NUMBER [--into]=NAME [--customer]=NAME )
     local current=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]}
     COMPREPLY=()
 
