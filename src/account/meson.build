@@ -30,6 +30,7 @@ sources = files(
   'mapping/james_catch_all.c',
   'mapping/james_mappings.c',
   'mapping/james_regex.c',
+  'mapping/mapping_changes.c',
   'mapping/mappings.c',
   'mapping/references.c',
   'name_cache.c',
