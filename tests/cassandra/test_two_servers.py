@@ -16,7 +16,6 @@ import pytest
 from cassandra.query import BatchStatement, BatchType
 from one_node import DATACENTER, DOMAIN, make_old, on_cassandra
 
-from support import preload
 from support.account import Account
 from support.cql_relay import CqlRelay, unknown_error
 from support.imap import Client
@@ -187,10 +186,10 @@ def relayed(make_keyspace, node, shared_session):
         yield types.SimpleNamespace(server=server, late=late, relay=relay, keyspace=keyspace)
 
 
-def overtaken(relayed, statement, rival, *words, stdin=None):
+def overtaken(relayed, statement, rival, *words):
     """Runs a command that waits at STATEMENT until RIVAL has returned."""
     relayed.relay.interruptions.append((statement, rival))
-    result = relayed.late.cli(*words, stdin=stdin, check=False, timeout=120)
+    result = relayed.late.cli(*words, check=False, timeout=120)
     assert not relayed.relay.interruptions, result
     return result
 
@@ -216,20 +215,17 @@ def test_another_server_completes_an_interrupted_removal(relayed, session):
     assert b"the removal of" not in server.cli("attention", check=False).stdout
 
 
-def test_a_late_password_does_not_bring_a_removed_user_back(relayed, session, monkeypatch):
-    """The relay holds the write after it got its timestamp. With a clock that is ahead, it is as if it had waited for the read before."""
-    server, user, stolen = relayed.server, new_user(relayed.server), "another-horse-battery"
-    ahead = 10
-    monkeypatch.setattr(relayed.late, "prefix", preload.prefix(preload.CLOCK_OFFSET, relayed.late.directory, CLOCK_OFFSET_SECONDS=ahead))
-    overtaken(relayed, r"UPDATE \w+\.user SET passwd", lambda: server.user_remove(user),
-              "user", "passwd", user, "--password-stdin", stdin=stolen.encode())
-    row = f"SELECT name FROM {relayed.keyspace}.user WHERE name = '{user}'"
-    assert session.execute(row).one(), "the write came after the removal"
-    time.sleep(ahead)
+def test_a_late_password_does_not_bring_a_removed_user_back(relayed, session):
+    """`user passwd` makes this write if the removal comes between its last read and its write."""
+    server, user, table = relayed.server, new_user(relayed.server), f"{relayed.keyspace}.user"
+    row = f"SELECT passwd, algorithm FROM {table} WHERE name = '{user}'"
+    password = session.execute(row).one()
+    server.user_remove(user)
+    session.execute(f"UPDATE {table} SET passwd = %s, algorithm = %s WHERE name = %s", [*password, user])
     server.restart()
     assert offer(server, user) == 550 and user not in users_of(server)
     with pytest.raises(poplib.error_proto):
-        Account(server, user, stolen).count()
+        Account(server, user, PASSWORD).count()
     assert ("removed-user", user) in repaired(server)
     assert not session.execute(row).one()
     server.user_add(user, PASSWORD)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A write that races the removal or the rename of its user on another server does not reach the name's next holder."""
 
+import itertools
 import subprocess
 
 import pytest
@@ -81,6 +82,20 @@ def test_a_frozen_session_does_not_reach_the_next_holder(simulator, request_):
         text += (f"+6 b read {user} imap\n+1 b {request_.format(user)}\n+{offset} b pause 15\n+0 a remove-user {user}\n"
                  f"+6 a add-user {user}\n+4 a deliver {user}\n+12 b deliver {user}\n")
     assert simulator.run(Plan.parse(text)).violations == []
+
+
+@pytest.mark.extended
+def test_a_password_that_is_written_after_the_removal_revives_nobody(simulator):
+    """The server freezes at each moment of `user passwd`. Once, that is between its last read and its write."""
+    late_writes = 0
+    for offset, schedule in itertools.product(range(4, 10), (1, 2, 3)):
+        run = simulator.run(Plan.parse(f"site profile=deferred servers=2 nodes=1 delay_ms=1 schedule={schedule}\n+6 b passwd ann\n"
+                                       f"+{offset / 1000} b pause 10\n+0 a remove-user ann\n+20 a deliver ann\n"), "steps,cql")  # fmt: skip
+        assert run.violations == []
+        assert any("deliver m1 to ann: refused" in line for line in run.trace)
+        assert not any("user passwd ann@example.org: done (10" in line for line in run.trace)
+        late_writes += any(20 < float(line.split()[0]) < 30 for line in run.trace if "UPDATE posthouse.user SET passwd" in line)
+    assert late_writes > 0
 
 
 def deliveries(simulator, steps):
