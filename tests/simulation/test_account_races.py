@@ -90,11 +90,11 @@ def test_a_password_that_is_written_after_the_removal_revives_nobody(simulator):
     late_writes = 0
     for offset, schedule in itertools.product(range(4, 10), (1, 2, 3)):
         run = simulator.run(Plan.parse(f"site profile=deferred servers=2 nodes=1 delay_ms=1 schedule={schedule}\n+6 b passwd ann\n"
-                                       f"+{offset / 1000} b pause 10\n+0 a remove-user ann\n+20 a deliver ann\n"), "steps,cql")  # fmt: skip
+                                       f"+{offset / 1000} b pause 1\n+0 a remove-user ann\n+20 a deliver ann\n"), "steps,cql")  # fmt: skip
         assert run.violations == []
         assert any("deliver m1 to ann: refused" in line for line in run.trace)
-        assert not any("user passwd ann@example.org: done (10" in line for line in run.trace)
-        late_writes += any(20 < float(line.split()[0]) < 30 for line in run.trace if "UPDATE posthouse.user SET passwd" in line)
+        assert not any("user passwd ann@example.org: done (1." in line for line in run.trace)
+        late_writes += any(12 < float(line.split()[0]) < 20 for line in run.trace if "UPDATE posthouse.user SET passwd" in line)
     assert late_writes > 0
 
 
