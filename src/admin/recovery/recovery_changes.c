@@ -117,14 +117,12 @@ static int describe_rename(struct describing *d, struct ph_id id)
 
 /* ---- Mappings, states and rules ---- */
 
-/* Returns the address of a reference. It keeps its subaddress unless the user has another address here. */
-static const char *address_of(struct describing *d, struct ph_bytes reference)
+/* Returns the address of a reference in the old store, or the last one. */
+static const char *address_of(const struct ph_recovery_run *run, struct ph_bytes reference)
 {
-    const struct ph_recovery_run *run = d->run;
-    const struct ph_id id = ph_reference_id(reference, run->arena);
-    const struct ph_bytes live = live_address(d, id);
-    const struct ph_bytes old = ph_reference_follow(run->states, reference, run->arena);
-    return text_of(run, old.len > 0 && ph_bytes_eq(live, ph_id_address(run->states, id)) ? old : live);
+    const struct ph_bytes address = ph_reference_follow(run->states, reference, run->arena);
+    return text_of(run, address.len > 0 ? address
+                                        : ph_id_address(run->states, ph_reference_id(reference, run->arena)));
 }
 
 /* A row has the two parts of the source's id, and the target after its type and a colon. */
@@ -137,8 +135,8 @@ static void describe_mapping(struct describing *d, const struct ph_flat_row *row
     const char *source =
         ph_arena_printf(run->arena, "%s@%s", text_of(run, row->at[0].bytes), text_of(run, row->at[1].bytes));
     report(d, has_type ? text_of(run, ph_bytes_first(mapping, colon)) : "alias",
-           ph_arena_printf(run->arena, "%s to %s", address_of(d, ph_bytes_str(source)),
-                           address_of(d, has_type ? ph_bytes_from(mapping, colon + 1) : mapping)),
+           ph_arena_printf(run->arena, "%s to %s", address_of(run, ph_bytes_str(source)),
+                           address_of(run, has_type ? ph_bytes_from(mapping, colon + 1) : mapping)),
            verb);
 }
 
