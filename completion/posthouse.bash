@@ -65,7 +65,7 @@ _posthouse() {
         ["user lockdown"]=" --dry-run"
         ["user review"]=" --keep"
         ["user list"]=" --largest --long"
-        ["user passwd"]=" --password-stdin"
+        ["user passwd"]=" --password-stdin --revoke-tokens"
         ["user invite"]=" --for"
         ["user set"]=" --protocols --display-name --networks --oidc-subject"
         ["user rename"]=" --dry-run --no-alias"

@@ -22,7 +22,6 @@ REMOVED = {
         "command schema finalize: --help",
         "event: background-deletion-allowed schema-finalized schema-table-added",
     ],
-    "An administrator's reset of a password always revokes the tokens.": ["command user passwd: --revoke-tokens"],
 }
 
 

@@ -112,6 +112,7 @@
     X(NO_KEY, "--no-key", 0, NULL, "generate no DKIM key, as for a domain whose key you import")              \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(OPEN, "--open", 0, NULL, "open the group to all if no poster remains")                                  \
+    X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "revoke tokens and app passwords, as any reset does")        \
     X(INVITE, "--invite", 0, NULL,                                                                            \
       "print a link with which the user sets the password, as user invite does")                              \
     X(READ_ONLY, "--read-only", 0, NULL, "let the deputy only read")                                          \

@@ -163,12 +163,13 @@ static int use_invitation(struct ph_account_call *call, struct ph_bytes password
     ph_turnstile_enter(&uses, &owners);
     int result = ph_name_claim_take(call->admin, &name, 1, PH_CLAIM_OR_LOCALLY, &claim, call->err);
     result = result == PH_OK ? find_invitation(call) : result;
-    result = result == PH_OK
-                 ? ph_account_run(
-                       call, &(struct ph_account_operation){.name = "user passwd",
-                                                            .arguments = json_pack("{s:b}", "is_reset", true),
-                                                            .secret = password})
-                 : result;
+    result =
+        result == PH_OK
+            ? ph_account_run(
+                  call, &(struct ph_account_operation){.name = "user passwd",
+                                                       .arguments = json_pack("{s:b}", "revoke-tokens", true),
+                                                       .secret = password})
+            : result;
     result = ph_name_claim_release(&claim, result);
     ph_turnstile_leave(&uses, &owners);
     return result;

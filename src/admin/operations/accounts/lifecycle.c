@@ -437,7 +437,7 @@ static int revoke_credentials(struct ph_operation *op, struct ph_id user)
 
 int ph_op_after_new_password(struct ph_operation *op, struct ph_id user)
 {
-    const bool is_reset = ph_op_author(op->request) != PH_AUTHOR_USER || ph_op_flag(op, "is_reset");
+    const bool is_reset = ph_op_author(op->request) != PH_AUTHOR_USER || ph_op_flag(op, "revoke-tokens");
     const int result = is_reset ? revoke_credentials(op, user) : PH_OK;
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
