@@ -366,6 +366,7 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
                      given.source)) {
         settle(accounts, given.source, &arena);
     }
+    const uint64_t mark = ph_account_states_mark(accounts->states);
     PH_TRY(check_new(accounts, &given, &arena, &canonical, &census, err));
     if (census.has_duplicate) {
         return refuse_duplicate(err);
@@ -374,6 +375,11 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
         PH_TRY(end_if_vacant(accounts, ph_user_id(accounts, canonical.source), err));
     }
     take_ids(accounts, &given, &canonical);
+    if (given.type == PH_MAPPING_FORWARD &&
+        ph_account_state_is_newer(accounts->states, PH_ACCOUNT_ADDRESS, canonical.source, mark)) {
+        return ph_fail(err, PH_EBUSY, "%.*s changed hands during the command: try again",
+                       (int)canonical.source.len, (const char *)canonical.source.ptr);
+    }
     PH_TRY(ph_mapping_format(accounts, &canonical, &arena, &text, err));
     PH_TRY(accounts->is_shared_with_james ? prepare_for_james(accounts, &canonical, text, &arena, err)
                                           : ph_mapping_attach(accounts, &canonical, err));

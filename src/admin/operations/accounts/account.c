@@ -203,7 +203,7 @@ static int check_leaver(struct ph_operation *op, const struct ph_mapping *mappin
 }
 
 /* Any other fault of MAPPING is the better error. */
-static int check_target(struct ph_operation *op, const struct ph_mapping *mapping)
+static int check_target(struct ph_operation *op, struct ph_mapping *mapping)
 {
     if (ph_op_check_target(op, mapping) == PH_OK) {
         return PH_OK;

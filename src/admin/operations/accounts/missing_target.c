@@ -3,7 +3,10 @@
 #include "admin/operations/accounts/missing_target.h"
 
 #include "account/address.h"
+#include "account/domain_settings.h"
+#include "account/mapping/holders.h"
 #include "account/mapping/james_mappings.h"
+#include "account/mapping/planned.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
 #include "base/local.h"
@@ -106,10 +109,29 @@ int ph_op_refuse_target(struct ph_operation *op, const struct ph_mapping *mappin
                    ph_arena_strdup(&op->arena, mapping->target));
 }
 
-int ph_op_check_target(struct ph_operation *op, const struct ph_mapping *mapping)
+static int check_exists(struct ph_operation *op, const struct ph_mapping *mapping)
 {
     const char *effect = NULL;
     return ph_op_find_missing_target(op, mapping, &effect) ? ph_op_refuse_target(op, mapping) : PH_OK;
+}
+
+/* If the address was given up since the first check, its id is that of the next holder. */
+int ph_op_check_target(struct ph_operation *op, struct ph_mapping *mapping)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    const uint64_t mark = ph_account_states_mark(ph_accounts_states(accounts));
+    struct ph_mapping stored;
+    struct ph_bytes reference;
+    PH_TRY(check_exists(op, mapping));
+    if (ph_id_is_set(mapping->target_id) || ph_accounts_is_shared_with_james(accounts) ||
+        ph_mapping_respell(accounts, mapping, &op->arena, &stored, &(struct ph_error){0}) != PH_OK ||
+        ph_domain_of(stored.target).len == 0 || ph_bytes_starts(stored.target, PH_BYTES("@"))) {
+        return PH_OK;
+    }
+    PH_TRY(ph_reference_find(accounts, stored.target, &op->arena, &reference, op->err));
+    mapping->target = stored.target;
+    mapping->target_id = ph_reference_id(reference, &op->arena);
+    return mark == ph_account_states_mark(ph_accounts_states(accounts)) ? PH_OK : check_exists(op, mapping);
 }
 
 bool ph_op_is_postmaster_name(struct ph_operation *op, struct ph_id user)

@@ -8,8 +8,8 @@
 
 #include "admin/operations/functions.h"
 
-/* Returns PH_ENOTFOUND if the target is missing. */
-int ph_op_check_target(struct ph_operation *op, const struct ph_mapping *mapping) PH_MUST_USE;
+/* Returns PH_ENOTFOUND if the target is missing. Otherwise it gives MAPPING the id of the target that it found. */
+int ph_op_check_target(struct ph_operation *op, struct ph_mapping *mapping) PH_MUST_USE;
 /* Returns that error. */
 int ph_op_refuse_target(struct ph_operation *op, const struct ph_mapping *mapping);
 /* Reports whether the target is missing. *OUT_EFFECT is then a clause about the catch-all that takes its mail, or empty. */
