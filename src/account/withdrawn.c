@@ -41,3 +41,11 @@ int ph_withdrawn_get(struct ph_accounts *accounts, const struct ph_granted *gran
     return ph_record_get_number(ph_accounts_db(accounts), PH_RECORD_WITHDRAWN, owner_of(granted, &arena), KEY,
                                 out_us, err);
 }
+
+int ph_kind_of_mapping(enum ph_mapping_type type)
+{
+    static const int kinds[] = {[PH_MAPPING_ALIAS] = PH_RECORD_ALIASES,
+                                [PH_MAPPING_GROUP] = PH_RECORD_GROUPS,
+                                [PH_MAPPING_FORWARD] = PH_RECORD_FORWARDS};
+    return kinds[type];
+}

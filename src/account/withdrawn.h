@@ -18,6 +18,8 @@ struct ph_granted {
     uint64_t withdrawn_us; /* the Unix time to note; 0: now */
 };
 
+/* The kind of a mapping of TYPE. */
+int ph_kind_of_mapping(enum ph_mapping_type type);
 int ph_withdrawn_note(struct ph_accounts *accounts, const struct ph_granted *granted,
                       struct ph_error *err) PH_MUST_USE;
 /* *OUT_US is 0 if the grant was never removed. */

@@ -212,3 +212,26 @@ def test_a_restored_forward_is_still_the_users_own(site):
     Page(site.server).sign_in(AL).call("PUT", "forwarding", {"targets": [AMY], "keep_copy": False})
     run_all(site, f"backup {site.backups}/all\nuser remove {AL} --yes\nrestore {site.backups}/all --domain acme.test")
     assert site.json("user", "show", AL)["forwards"] == [AMY] and site.json("dump")["forwards"] == {}
+
+
+@pytest.mark.parametrize("words", [[], ["bank.test"]], ids=["site", "domain"])
+def test_an_old_file_gives_no_alias_to_the_group_of_a_later_customer(site, words):
+    run_all(site, f"alias add team@acme.test {AL} --type group\nalias add info@bank.test team@acme.test")
+    text = dump(site.server, *words)
+    run_all(site, f"""
+        domain remove acme.test --with-users --yes --force
+        domain add acme.test
+        domain set acme.test --customer next
+        alias add team@acme.test {OUTSIDE} --type group
+    """)
+    assert "the alias info@bank.test to team@acme.test is not added" in warnings(site, text)
+    assert site.json("alias", "list", "info@bank.test") == []
+
+
+def test_an_old_file_gives_the_next_holder_no_route_or_alias_for_a_subaddress(site):
+    routed, mapped = (AMY.replace("@", f"+{tag}@") for tag in ("routed", "mapped"))
+    run_all(site, f"route add {routed} smtp:old.example.net:25\nalias add {mapped} {AL}")
+    text = dump(site.server)
+    site.run("user", "remove", AMY, "--yes")
+    assert warnings(site, text).count(f"is not added, because {AMY} is skipped") == 2
+    assert site.json("route", "list") == site.json("alias", "list", mapped) == []

@@ -186,6 +186,9 @@ static int remove_reference(const struct ph_mapping_row *row, struct ph_arena *a
         !ph_id_eq(mapping.target_id, ending->current)) {
         return PH_OK;
     }
+    const struct ph_granted link = {ph_kind_of_mapping(mapping.type), mapping.source,
+                                    ph_user_name(ending->accounts, ending->current)};
+    PH_TRY(is_current ? ph_withdrawn_note(ending->accounts, &link, ending->err) : PH_OK);
     PH_TRY(remove_row(row, arena, ending));
     if (is_current && mapping.type == PH_MAPPING_FORWARD) {
         return ph_forward_remove_lone_copy(ending->accounts, &mapping, ending->err);

@@ -5,14 +5,6 @@
 #include "account/records.h"
 #include "base/local.h"
 
-int ph_kind_of_mapping(enum ph_mapping_type type)
-{
-    static const int kinds[] = {[PH_MAPPING_ALIAS] = PH_RECORD_ALIASES,
-                                [PH_MAPPING_GROUP] = PH_RECORD_GROUPS,
-                                [PH_MAPPING_FORWARD] = PH_RECORD_FORWARDS};
-    return kinds[type];
-}
-
 int ph_withdrawn_note_mapping(const struct ph_admin *admin, const struct ph_mapping *mapping,
                               struct ph_error *err)
 {

@@ -6,8 +6,6 @@
 #include "account/withdrawn.h"
 #include "admin/account/rule_types.h"
 
-/* The kind of a mapping of TYPE. */
-int ph_kind_of_mapping(enum ph_mapping_type type);
 /* MAPPING may have any spelling. */
 int ph_withdrawn_note_mapping(const struct ph_admin *admin, const struct ph_mapping *mapping,
                               struct ph_error *err) PH_MUST_USE;

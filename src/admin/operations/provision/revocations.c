@@ -180,6 +180,19 @@ static void warn_of_next_holder(struct ph_provision_plan *plan, const struct ph_
     }
 }
 
+/* Returns the skipped user whose subaddress NAME is, or the skipped domain of the target NAME, or NULL. */
+static const char *skipped_holder(struct ph_provision_plan *plan, const char *name, bool is_target)
+{
+    struct ph_operation *op = plan->op;
+    const char *base = ph_arena_strdup(
+        &op->arena, ph_policy_base_address(ph_bytes_str(name), op->admin->subaddress_separator, &op->arena));
+    const char *domain = ph_provision_domain_of(name);
+    if (strcmp(base, name) != 0 && ph_set_has(plan->skipped, base) && !ph_provision_has_user(plan, name)) {
+        return base;
+    }
+    return is_target && domain != name && ph_set_has(plan->skipped, domain) ? domain : NULL;
+}
+
 bool ph_provision_skips_grant(struct ph_provision_plan *plan, const struct ph_provision_grant *grant)
 {
     const char *const *names = grant->names;
@@ -196,9 +209,13 @@ bool ph_provision_skips_grant(struct ph_provision_plan *plan, const struct ph_pr
         const char *name = part == PH_RULE_KEY ? party : names[part];
         const char *refusal =
             is_alias ? NULL : refusal_of(plan, name, grant->is_stored ? 0 : grant->events[part]);
-        if (refusal != NULL) {
+        const char *holder = refusal != NULL || grant->is_stored
+                                 ? NULL
+                                 : skipped_holder(plan, names[part], part != PH_RULE_SUBJECT);
+        if (refusal != NULL || holder != NULL) {
             ph_provision_warn(plan, grant->node, "%s is not added, because %s %s: remove it from the file",
-                              grant->what, name, refusal);
+                              grant->what, holder != NULL ? holder : name,
+                              holder != NULL ? "is skipped" : refusal);
             return true;
         }
     }
