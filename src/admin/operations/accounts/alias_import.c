@@ -123,6 +123,7 @@ static int add_target(struct alias *alias, struct ph_bytes target, bool is_possi
         return PH_OK;
     }
     alias->mapping.target = target;
+    alias->mapping.target_id = PH_NO_ID;
     PH_TRY(check_withdrawal(alias, &is_skipped));
     if (is_skipped) {
         return PH_OK;
