@@ -133,8 +133,9 @@ static int add_target(struct alias *alias, struct ph_bytes target, bool is_possi
         result = ph_op_refuse_target(op, &alias->mapping);
     }
     if (result == PH_OK && !alias->is_dry_run) {
-        result = ph_bytes_eq(target, alias->mapping.source) ? PH_OK : ph_op_check_target(op, &alias->mapping);
-        result = result == PH_OK ? ph_mapping_add(accounts, &alias->mapping, op->err) : result;
+        struct ph_mapping mapping = alias->mapping;
+        result = ph_bytes_eq(target, mapping.source) ? PH_OK : ph_op_check_target(op, &mapping);
+        result = result == PH_OK ? ph_mapping_add(accounts, &mapping, op->err) : result;
     } else if (result == PH_OK && !is_copy) {
         result = ph_mapping_check(accounts, &alias->mapping, op->err);
     }
