@@ -73,7 +73,7 @@ static int prepare_select(struct conversion *c, const char *keyspace)
     ph_buf_str(&text, "SELECT ");
     ph_values_put_key(scan, "", ", ", &text);
     for (unsigned i = 0; i < scan->bound_count; i++) {
-        ph_buf_printf(&text, ", %s AS bound%u", scan->bound_to[i].name, i);
+        ph_buf_printf(&text, ", %s", scan->bound_to[i].name);
     }
     for (unsigned i = 0; i < scan->column_count; i++) {
         const char *name = ph_values_column_name(scan->columns[i]);
