@@ -125,7 +125,7 @@ struct ph_id ph_upgrade_holder_at(const struct ph_upgrade_ids *ids, struct ph_by
     if (next > 0 && holders.list[next - 1].key.len > 0) {
         return ph_id_stored(holders.list[next - 1].key);
     }
-    if (next == holders.count && at_us - holders.list[next - 1].since_us >= GRACE_US) {
+    if (next > 0 && next == holders.count && at_us - holders.list[next - 1].since_us >= GRACE_US) {
         return ph_id_stored(holders.key);
     }
     if (next > 1) {
