@@ -155,3 +155,32 @@ def test_a_redirect_to_a_group_does_not_reach_the_next_holder_of_its_domain(site
     site.flush()
     assert site.inbox(f"ann@{NEW}") == ["private"] and "private" in site.inbox(keeps)
     assert (site.inbox(f"team@{OLD}"), site.inbox("team@left.example")) == ([], ["confirmed"])
+
+
+@pytest.mark.parametrize("has_namesake", [False, True])
+def test_another_site_restores_a_renamed_domain_under_its_new_name(site, has_namesake):
+    site.server.domain_add(OLD)
+    site.add(f"al@{OLD}", f"bo@{OLD}")
+    run_all(site, f"""
+        alias add team@{OLD} bo@{OLD} --type group
+        alias add info@{OLD} team@{OLD}
+        shared-mailbox create desk@{OLD} team@{OLD}
+        domain rename {OLD} {NEW}
+    """)
+    assert site.receive(f"bo@{NEW}", "early") == 250
+    site.put_script(f"al@{NEW}", f'redirect "bo@{NEW}";')
+    site.run("backup", site.backups / "one", "--domain", NEW)
+    other = Site(site.stack)
+    if has_namesake:
+        other.server.domain_add(OLD)
+        other.add(f"bo@{OLD}")
+    other.run("restore", site.backups / "one", "--domain", NEW)
+    assert [other.receive(f"{name}@{NEW}", name) for name in ("al", "info")] == [250, 250]
+    other.settle()
+    assert other.inbox(f"bo@{NEW}") == ["al", "early", "info"]
+    assert f"group=team@{NEW}" in other.run("mailbox", "rights", f"desk@{NEW}", "INBOX")
+    assert OLD not in other.run("alias", "list")
+    if has_namesake:
+        assert other.inbox(f"bo@{OLD}") == []
+    else:
+        assert other.json("restore", site.backups / "one", "--domain", NEW)["total"]["restored"] == 0

@@ -235,3 +235,20 @@ def test_an_old_file_gives_the_next_holder_no_route_or_alias_for_a_subaddress(si
     site.run("user", "remove", AMY, "--yes")
     assert warnings(site, text).count(f"is not added, because {AMY} is skipped") == 2
     assert site.json("route", "list") == site.json("alias", "list", mapped) == []
+
+
+def test_no_file_turns_on_what_a_change_of_customer_has_turned_off(site):
+    run_all(site, f"""
+        alias add {BEA} {OUTSIDE} --type forward
+        alias add {BEA} {BEA} --type forward
+        alias add info@bank.test {OUTSIDE}
+        alias add team@bank.test {BEA} --type group
+        shared-mailbox create desk@bank.test team@bank.test
+    """)
+    text = dump(site.server, "bank.test").replace("customer: bank", "customer: next")
+    assert [one["command"] for one in apply(site.server, text)["changes"]] == ["domain set bank.test --customer next"]
+    assert apply(site.server, text)["changes"] == []
+    site.run("alias", "import", "-", stdin=f"{BEA} {OUTSIDE}\ninfo@bank.test {OUTSIDE}\n".encode())
+    assert OUTSIDE not in site.run("alias", "list")
+    site.run("user", "review", BEA, "--keep", "all")
+    assert OUTSIDE in site.json("user", "show", BEA)["forwards"]

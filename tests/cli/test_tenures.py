@@ -496,3 +496,10 @@ def test_commands_name_the_new_domain(site):
         assert "bank.test was renamed to credit.test" in warning(site, *command.split())
     assert f"{BEA} was renamed to bea@credit.test" in site.refusal("user", "lockdown", BEA)
     assert warning(site, "domain", "suspend", "credit.test") == "" and fields(site, "hold", "name") == [("bank.test",)]
+
+
+def test_the_queued_mail_of_a_domain_lacks_that_of_a_user_who_stayed_with_the_former_customer(site):
+    assert site.submit(SAM, SLOW, "early") == 250
+    site.settle("deferred")
+    run_all(site, f"user rename {SAM} sam@acme.test --no-alias\n{HAND_OVER}\nqueue delete --user @shop.test --yes")
+    assert len(site.queue("--user", "@acme.test")) == 1

@@ -71,6 +71,8 @@ struct ph_restore_holder {
     const char *due;       /* by "user": the id that the address stands for */
     struct ph_bytes entry; /* the id of its directory entry, if any */
     bool is_suspended;
+    bool has_history;    /* by "user": the address has stood for another id */
+    bool is_foreign;     /* by "key": an unrelated user has an id with the same text */
     uint64_t lockdown_s; /* the time of its last lockdown; 0: none */
 };
 /* Asks the live store for an account. BY is "key", or "user" for the present or last holder of a name. */

@@ -287,6 +287,7 @@ static struct ph_id live_holder(const struct ph_script_binding *binding, struct 
     const struct rebinding *b = binding->ctx;
     struct ph_restore *r = b->account->r;
     struct ph_restore_holder holder = {0};
+    struct ph_restore_holder by_key = {0};
     struct ph_bytes name;
     const struct ph_id meant = meant_by(b->account, address, b->references, &name);
     const char *text = ph_arena_strdup(arena, name);
@@ -294,12 +295,14 @@ static struct ph_id live_holder(const struct ph_script_binding *binding, struct 
         return meant;
     }
     const int found = ph_store_user_check(r->backup->db, meant, r->err);
-    const int result = ph_error_is_trouble(found) ? found : ph_restore_locate(r, "user", text, &holder);
+    int result = ph_error_is_trouble(found) ? found : ph_restore_locate(r, "user", text, &holder);
+    result =
+        result == PH_OK ? ph_restore_locate(r, "key", ph_arena_strdup(arena, meant.text), &by_key) : result;
     *b->result = ph_error_is_trouble(result) ? result : PH_OK;
     const struct ph_bytes due = ph_bytes_str(holder.due);
     const bool is_first = ph_bytes_eq(due, name);
-    const bool takes_due =
-        found == PH_OK ? is_first && holder.user != NULL : is_first || ph_restore_is_in_domain(r, text);
+    const bool takes_due = found == PH_OK ? is_first && (holder.user != NULL || by_key.is_foreign)
+                                          : is_first || ph_restore_is_in_domain(r, text);
     return result == PH_OK && takes_due ? ph_id_stored(due) : meant;
 }
 

@@ -35,7 +35,7 @@ bool ph_restore_is_in_domain(const struct ph_restore *r, const char *address)
 
 /* ---- The live store ---- */
 
-int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
+static int ask_holder(struct ph_restore *r, const char *by, const char *value,
                       struct ph_restore_holder *out_holder)
 {
     json_auto_t *answer = NULL;
@@ -48,9 +48,31 @@ int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
         .due = copy_of(r, ph_json_text(answer, "due")),
         .entry = ph_bytes_str(copy_of(r, ph_json_text(answer, "entry"))),
         .is_suspended = json_is_true(json_object_get(answer, "suspended")),
+        .has_history = ph_json_flag(answer, "has_history"),
         .lockdown_s = (uint64_t)json_integer_value(json_object_get(answer, "valid_after")),
     };
     return result;
+}
+
+/* The first id of an address is the same on every site. If the backup has renamed an id and the live store has no trace of that,
+ * the id stands for something else there. */
+int ph_restore_locate(struct ph_restore *r, const char *by, const char *value,
+                      struct ph_restore_holder *out_holder)
+{
+    struct ph_account_states *states = ph_accounts_states(r->backup->accounts);
+    const struct ph_id id = ph_id_stored(ph_bytes_str(value));
+    struct ph_restore_holder namesake = {0};
+    PH_TRY(ask_holder(r, by, value, out_holder));
+    if (strcmp(by, "key") != 0 || out_holder->address == NULL || !ph_id_is_renamed(states, id)) {
+        return PH_OK;
+    }
+    const char *name = ph_arena_strdup(&r->arena, ph_id_address(states, id));
+    PH_TRY(ask_holder(r, "user", name, &namesake));
+    if (!namesake.has_history) {
+        *out_holder =
+            (struct ph_restore_holder){.key = out_holder->key, .is_foreign = out_holder->user != NULL};
+    }
+    return PH_OK;
 }
 
 int ph_restore_find_in_backup(struct ph_restore *r, const struct ph_restore_holder *holder,

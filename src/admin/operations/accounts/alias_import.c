@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * One batch of `alias import`. An entry for a user becomes a forward, one with several targets a group, and any other an alias.
- * Nothing is removed, and no leave or lockdown is undone.
+ * Nothing is removed, and no leave, lockdown or change of customer is undone.
  * The targets of all entries are added in an order in which each exists, so the items come in the order in which the entries are done.
  */
 #include "account/account_state.h"
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
 #include "account/mapping/planned.h"
 #include "admin/account/withdrawn.h"
 #include "admin/operations/accounts/account_list-private.h"
@@ -55,13 +57,18 @@ static bool has_state(const struct alias *alias, enum ph_account_state state, st
            ph_account_state_get(ph_accounts_states(alias->op->admin->accounts), state, user.text, NULL, NULL);
 }
 
-/* Finds why the mapping, which a command has removed, must not return. *OUT_REASON is NULL if it may. */
-static int find_objection(struct alias *alias, const char **out_reason)
+/* Finds why the mapping, which a command removed at WITHDRAWN_US, must not return. *OUT_REASON is NULL if it may. */
+static int find_objection(struct alias *alias, uint64_t withdrawn_us, const char **out_reason)
 {
     const struct ph_admin *admin = alias->op->admin;
     const struct ph_mapping *mapping = &alias->mapping;
     const struct ph_id source = ph_user_id(admin->accounts, mapping->source);
     *out_reason = NULL;
+    if (ph_domain_tenure_start_us(admin->accounts, ph_domain_of(mapping->source)) >= withdrawn_us ||
+        ph_domain_tenure_start_us(admin->accounts, ph_domain_of(mapping->target)) >= withdrawn_us) {
+        *out_reason = "it ended when a domain changed hands";
+        return PH_OK;
+    }
     if (mapping->type == PH_MAPPING_ALIAS) {
         return PH_OK;
     }
@@ -93,7 +100,7 @@ static int check_withdrawal(struct alias *alias, bool *out_is_skipped)
     const char *reason = NULL;
     uint64_t withdrawn_us = 0;
     PH_TRY(ph_withdrawn_get(op->admin->accounts, &granted, &withdrawn_us, op->err));
-    PH_TRY(withdrawn_us > 0 ? find_objection(alias, &reason) : PH_OK);
+    PH_TRY(withdrawn_us > 0 ? find_objection(alias, withdrawn_us, &reason) : PH_OK);
     *out_is_skipped = reason != NULL;
     if (withdrawn_us > 0 && (alias->notes == NULL || strlen(alias->notes) < 1000)) {
         const char *target = ph_arena_strdup(&op->arena, granted.key);

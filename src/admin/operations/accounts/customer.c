@@ -312,6 +312,7 @@ static int apply(const struct change *c)
     struct ph_operation *op = c->op;
     const struct ph_bytes successor = ph_domain_new_name(op->admin->accounts, c->domain, &op->arena);
     PH_TRY(ph_customer_links_revoke(op, &c->links));
+    PH_TRY(c->has_new_owner ? ph_customer_links_note_held(op, c->domain, &c->links) : PH_OK);
     PH_TRY(note_departure(op, c->domain));
     PH_TRY(c->is_leaving ? forget_administrators(op, c->domain, successor) : PH_OK);
     PH_TRY(c->has_new_tenure ? begin_tenure(c) : PH_OK);

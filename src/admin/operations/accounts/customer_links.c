@@ -11,6 +11,7 @@
 #include "auth/grant.h"
 #include "base/local.h"
 #include "delivery/expand/postmaster.h"
+#include "mailbox/acl/acl.h"
 
 void ph_customer_links_init(struct ph_customer_links *links)
 {
@@ -150,6 +151,24 @@ int ph_customer_links_revoke(struct ph_operation *op, const struct ph_customer_l
     for (size_t i = 0; i < links->to_end.count; i++) {
         PH_TRY(ph_access_item_revoke(&(struct ph_access_job){op->admin, &op->arena, op->err}, &links->items,
                                      links->to_end.items[i]));
+    }
+    return PH_OK;
+}
+
+int ph_customer_links_note_held(struct ph_operation *op, struct ph_bytes domain,
+                                const struct ph_customer_links *links)
+{
+    for (size_t i = 0; i < links->items.list.count; i++) {
+        const struct ph_access_item *item = &links->items.list.items[i];
+        const struct ph_granted granted = {item->kind->id, ph_bytes_str(item->of), ph_bytes_str(item->party)};
+        const bool is_member = granted.kind == PH_RECORD_SHARES && item->effect != PH_RESTRICTS &&
+                               item->number == PH_RIGHT_READ && strcmp(item->detail, "INBOX") == 0;
+        if ((granted.kind == PH_RECORD_FORWARDS || is_member) &&
+            ph_bytes_eq(ph_domain_of(granted.subject), domain)) {
+            const struct ph_granted own_copy = {granted.kind, granted.subject, granted.subject};
+            PH_TRY(ph_withdrawn_note(op->admin->accounts, &granted, op->err));
+            PH_TRY(is_member ? PH_OK : ph_withdrawn_note(op->admin->accounts, &own_copy, op->err));
+        }
     }
     return PH_OK;
 }

@@ -24,6 +24,9 @@ void ph_customer_links_fini(struct ph_customer_links *links);
 int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes partner,
                            bool has_new_owner, struct ph_customer_links *links) PH_MUST_USE;
 int ph_customer_links_revoke(struct ph_operation *op, const struct ph_customer_links *links) PH_MUST_USE;
+/* Notes for `apply` that the forwards and shared mailboxes of DOMAIN end with its tenure. Adding one again would approve it. */
+int ph_customer_links_note_held(struct ph_operation *op, struct ph_bytes domain,
+                                const struct ph_customer_links *links) PH_MUST_USE;
 
 /* Notes for `apply` that the mappings of DOMAIN, which is being removed, end with its tenure. */
 int ph_customer_links_note_removal(struct ph_operation *op, struct ph_bytes domain) PH_MUST_USE;

@@ -190,7 +190,7 @@ static int locate_id(struct ph_operation *op, struct ph_id id)
 }
 
 /* For `restore --user`. A "key" is the text of an id. It gives its "address" if it is current, and the same as "user" if it has one.
- * "user" gives the "key" of its present or last holder, and as "due" the id that the address stands for.
+ * "user" gives the "key" of its present or last holder, and as "due" the id that the address stands for. With "has_history", it stood for another one before.
  * "entry" is the id of that user's directory entry, and "valid_after" the time of their last lockdown.
  * "domain" gives only its "tenure_start", the key of its "customer", "has_administrators", and both names of its last rename. */
 int ph_op_user_locate(struct ph_operation *op)
@@ -209,6 +209,9 @@ int ph_op_user_locate(struct ph_operation *op)
     (void)!ph_user_find(op->admin->accounts, address, &op->arena, &found,
                         NULL); /* applies a change in the directory */
     json_object_set_new(op->result, "due", ph_op_string(ph_user_id(op->admin->accounts, address).text));
+    json_object_set_new(op->result, "has_history",
+                        json_boolean(ph_id_is_set(
+                            ph_address_row(ph_accounts_states(op->admin->accounts), address).previous)));
     return locate_id(op, ph_op_latest_holder(op->admin, address));
 }
 

@@ -3,6 +3,7 @@
 #include "admin/core/queue_rights.h"
 #include "admin/operations/queue/queue-private.h"
 
+#include "account/address.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "admin/account/account_authors.h"
@@ -166,9 +167,9 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
     return filter->recipient.len == 0 && filter->domain.len == 0;
 }
 
-/* Reports whether the owner of MESSAGE, an account or a domain, has been renamed into the filter's domain. */
-static bool has_moved_to_domain(const struct ph_op_queue_filter *filter,
-                                const struct ph_queue_message *message)
+/* Reports whether the owner of MESSAGE, an account or a domain, is in the filter's domain. The domain that it was renamed from counts too,
+ * unless that is another customer's by now. */
+static bool is_of_domain(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
 {
     const struct ph_bytes owner = ph_bytes_str(ph_queue_owner(message));
     PH_LOCAL_ARENA(arena);
@@ -180,6 +181,10 @@ static bool has_moved_to_domain(const struct ph_op_queue_filter *filter,
     } else if (ph_queued_owner(filter->accounts, message, &user)) {
         domain = ph_domain_of(ph_user_name(filter->accounts, user));
     }
+    if (meets(filter->user, strchrnul(ph_queue_owner(message), '@'))) {
+        return domain.len == 0 ||
+               !ph_domains_are_apart(filter->accounts, owner, ph_address_join(PH_BYTES(""), domain, &arena));
+    }
     return domain.len > 0 && ph_bytes_ieq(domain, ph_bytes_from(filter->user, 1));
 }
 
@@ -188,7 +193,7 @@ static bool is_of_user(const struct ph_op_queue_filter *filter, const struct ph_
 {
     const char *owner = ph_queue_owner(message);
     if (filter->user.len == 0 || filter->user.ptr[0] == '@') {
-        return meets(filter->user, strchrnul(owner, '@')) || has_moved_to_domain(filter, message);
+        return filter->user.len == 0 || is_of_domain(filter, message);
     }
     return ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->user_id,
                              message->queued_us) ||
