@@ -281,8 +281,8 @@ def test_a_hold_on_the_domain_ends_a_running_removal(relayed):
     server.domain_add(f"held.{DOMAIN}")
     server.user_add(user, PASSWORD)
     assert offer(server, user) == 250
-    removal = overtaken(relayed, r"DELETE FROM \w+\.mailboxPathV3", lambda: server.cli("hold", "add", f"held.{DOMAIN}", "--reason", "audit"),
-                        "user", "remove", user)
+    removal = overtaken(relayed, r"DELETE FROM \w+\.mailboxPathV3",
+                        lambda: server.cli("hold", "add", f"held.{DOMAIN}", "--reason", "audit"), "user", "remove", user)
     assert b"legal hold" in removal.stderr, removal
     until(lambda: b"the removal of" not in server.cli("attention", check=False).stdout, SOON)
     until(lambda: offer(server, user) == 250, SOON)

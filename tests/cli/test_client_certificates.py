@@ -317,7 +317,11 @@ def test_a_certificate_does_not_open_an_account_of_the_next_customer(serve, ca, 
         server.cli("domain", "set", domain, "--customer", customer)
     server.cli("domain", "set", "example.org", "--customer", "first")
     server.cli("domain", "set", "example.org", "--customer", "second")
-    if not has_user:
+    if has_user:
+        assert external(server, "imap", ca.issue("early", name, since=0)) == logins.DENIED
+        assert "locked down until" in str(server.events("login")[-1])
+        server.user_passwd(name, "a new password")
+    else:
         server.user_add(name, PASSWORD)
     assert external(server, "imap", old) == logins.DENIED
     until(lambda: external(server, "imap", ca.issue("new", name, since=0)) == logins.OK)  # the second of the change counts as before it

@@ -206,7 +206,8 @@ def test_a_role_or_a_token_that_the_sweep_misses_matches_nothing(site, change):
     [bob] = customer(site, "b.example", "bob")
     run_all(site, f"domain add a.example\ndomain set a.example --customer one\nadmin add {bob} --role auditor --domain a.example")
     only, both = client(site.server, "only", domains=["a.example"]), client(site.server, "both", domains=["a.example", "b.example"])
-    change_store(site, "CREATE TABLE tokens AS SELECT * FROM admintoken", "CREATE TABLE roles AS SELECT * FROM annotation WHERE key LIKE 'M/%'")
+    change_store(site, "CREATE TABLE tokens AS SELECT * FROM admintoken",
+                 "CREATE TABLE roles AS SELECT * FROM annotation WHERE key LIKE 'M/%'")
     run_all(site, change)
     change_store(site, "REPLACE INTO admintoken SELECT * FROM tokens", "REPLACE INTO annotation SELECT * FROM roles",
                  "DROP TABLE tokens", "DROP TABLE roles", "COMMIT")

@@ -164,7 +164,8 @@ def test_a_locked_down_entry_stays_barred_until_it_is_resumed(site, slapd, is_re
     if is_removed:
         assert "can still log in" not in site.json("user", "remove", ANN).get("warning", "")
         site.server.restart()
-    assert [site.login(ANN), site.login(ANN, protocol="submission"), with_token(site.server, "imap", site.provider.token(ANN))] == [DENIED] * 3
+    assert [site.login(ANN), site.login(ANN, protocol="submission")] == [DENIED] * 2
+    assert with_token(site.server, "imap", site.provider.token(ANN)) == DENIED
     site.run("user", "resume", ANN)
     assert site.login(ANN) == OK
 

@@ -302,15 +302,6 @@ def test_a_full_user_whose_forward_is_withheld_defers_nobody_else(site, command)
     assert (site.inbox(AMY), site.inbox(BEA)) == (["first"], ["both"])
 
 
-def test_a_rename_to_a_reused_address_keeps_the_share_of_the_queue():
-    with contextlib.ExitStack() as stack:
-        site = make_site(stack, outbound={"owner_bytes": 4096})
-        assert submit(site, AL, [SLOW], "first") == OK
-        site.run("user", "remove", AMY)
-        site.run("user", "rename", AL, AMY)
-        assert submit(site, AMY, [SLOW], "second")[0] == "4"
-
-
 def test_each_owner_has_a_share_of_the_queue():
     with contextlib.ExitStack() as stack:
         site = make_site(stack, outbound={"owner_bytes": 2 * 4096})

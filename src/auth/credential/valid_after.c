@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The state's value is the time, and then a digest of the salted password hash of that time, if the user had one. */
+/*
+ * The state's value is the time, and then a digest of the salted password hash of that time, if the user had one.
+ * An approval of the state itself lets new certificates and OIDC tokens in. A new password gives it, and so does `user resume`.
+ */
 #include "auth/credential/valid_after.h"
 
 #include <xxhash.h>
@@ -93,6 +96,9 @@ int ph_valid_after_restore(struct ph_accounts *accounts, struct ph_id user, uint
 int ph_valid_after_check(struct ph_accounts *accounts, struct ph_id user, const char *what, uint64_t issued_s,
                          struct ph_error *err)
 {
+    if (!ph_epoch_allows(ph_accounts_states(accounts), user, PH_ACCOUNT_VALID_AFTER, PH_BYTES(""))) {
+        return ph_fail(err, PH_EDENIED, "the account is locked down until `user passwd` or `user resume`");
+    }
     const uint64_t after_s = get(accounts, user).after_s;
     if (after_s == 0 || issued_s > after_s) {
         return PH_OK;
@@ -156,6 +162,7 @@ int ph_valid_after_lift(struct ph_accounts *accounts, struct ph_id user, struct 
         return ph_fail(err, PH_EDENIED,
                        "the account is locked down until it has a new password: run `user passwd` first");
     }
+    PH_TRY(ph_epoch_approve(ph_accounts_states(accounts), user, PH_ACCOUNT_VALID_AFTER, PH_BYTES(""), err));
     return ph_valid_after_holds(accounts, &row)
                ? ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_BARRED, row.password,
                                       PH_BYTES(""), err)

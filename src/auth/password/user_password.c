@@ -79,7 +79,9 @@ int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password
 int ph_user_approve_password(struct ph_accounts *accounts, const struct ph_user_row *row,
                              struct ph_error *err)
 {
-    return ph_epoch_approve(ph_accounts_states(accounts), row->id, PH_RECORD_USER, row->password, err);
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    PH_TRY(ph_epoch_approve(states, row->id, PH_ACCOUNT_VALID_AFTER, PH_BYTES(""), err));
+    return ph_epoch_approve(states, row->id, PH_RECORD_USER, row->password, err);
 }
 
 int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *seen, uint64_t seen_us,
