@@ -139,7 +139,7 @@ def test_a_removed_user_returns_with_the_password_from_after_the_lockdown(stack)
     site.run("user", "lockdown", ANN)
     site.server.end_lockdown(ANN, NEW)
     site.run("backup", site.backups / "after")
-    assert len(states(site, "5")) == 1
+    assert len(states(site, "5")) == 2  # of the password, and of certificates and OIDC tokens
     site.server.user_remove(ANN)
     assert states(site, "5") == []
     site.run("restore", site.backups / "after", "--user", ANN)
