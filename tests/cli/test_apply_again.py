@@ -252,3 +252,21 @@ def test_no_file_turns_on_what_a_change_of_customer_has_turned_off(site):
     assert OUTSIDE not in site.run("alias", "list")
     site.run("user", "review", BEA, "--keep", "all")
     assert OUTSIDE in site.json("user", "show", BEA)["forwards"]
+
+
+def test_an_old_file_gives_the_next_holder_nothing_of_a_renamed_user(site):
+    run_all(site, f"""
+        deputy add {AL} {AMY} --send-as
+        send-as grant {AMY} {AL}
+        alias add info@acme.test {AL}
+        alias add hr@acme.test {AL} --type group
+        alias add {AL} {OUTSIDE} --type forward
+        shared-mailbox create desk@acme.test {AL}
+    """)
+    text = dump(site.server)
+    site.run("user", "rename", AL, "alan@acme.test", "--no-alias")
+    site.add(AL)
+    assert commands(site.server, text) == []
+    assert "it belongs to a renamed user" in warnings(site, text)
+    both = f"users: {{{AL}: {{}}, alan@acme.test: {{}}}}\ngroups: {{hr@acme.test: [{AL}, alan@acme.test]}}"
+    assert len(commands(site.server, both)) == 1

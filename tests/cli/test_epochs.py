@@ -292,3 +292,33 @@ def test_queued_mail_needs_its_id_or_its_user(site, lock_down):
     site.relay.slow_reply = "250 ok"
     site.run("queue", "retry", "--all")
     assert sent() == ["new", "one", "other", "two"]
+
+
+def test_queued_mail_needs_its_id_after_the_user_is_removed(site):
+    assert site.submit(ANN, SLOW, "stolen") == 250
+    site.settle("deferred")
+    site.run("user", "lockdown", ANN)
+    site.run("user", "remove", ANN, "--yes")
+    site.add(ANN)
+    site.relay.slow_reply = "250 ok"
+    assert b"from before a lockdown not released: 1" in site.server.cli("queue", "release", "--all").stderr
+    [message] = site.queue("--state", "held")
+    site.run("queue", "release", message["id"])
+    site.settle()
+    assert [subject for _, subject in site.relay.received] == ["stolen"]
+
+
+def test_no_file_gives_another_site_what_a_lockdown_has_stopped(site):
+    site.run("deputy", "add", ANN, BOB)
+    site.run("send-as", "grant", ANN, CY)
+    site.run("user", "lockdown", ANN)
+    text = site.run("dump", "--with-passwords")
+    assert f"{ANN},{{NONE}}," in site.run("user", "export")
+    site.run("apply", "-", "--prune", "--yes", stdin=text.encode())
+    assert len(held(site)) == 2
+    with contextlib.ExitStack() as stack:
+        copy = Site(stack)
+        copy.run("apply", "-", stdin=text.encode())
+        copy.run("user", "resume", ANN)
+        assert copy.login(ANN) != copy.login(BOB)
+        assert sees(copy, BOB) == [] and copy.submit(CY, THIEF, "hello", sender=ANN) != 250

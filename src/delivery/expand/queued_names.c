@@ -32,9 +32,14 @@ bool ph_queued_owner(struct ph_accounts *accounts, const struct ph_queue_message
 
 uint64_t ph_queued_missed_epoch(struct ph_accounts *accounts, const struct ph_queue_message *message)
 {
-    struct ph_id owner;
-    const uint64_t epoch = ph_epoch_of(ph_accounts_states(accounts), ph_queue_account_id(message));
-    return epoch > message->origin.epoch && ph_queued_owner(accounts, message, &owner) ? epoch : 0;
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    const struct ph_id owner = ph_queue_account_id(message);
+    const uint64_t epoch = ph_epoch_of(states, owner);
+    if (epoch <= message->origin.epoch) {
+        return 0;
+    }
+    /* A lockdown outlasts the account. Beside James an id is reused, so the epoch may be that of a later account. */
+    return survives(accounts, message, owner) || !ph_id_is_current(states, owner) ? epoch : 0;
 }
 
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,

@@ -76,8 +76,10 @@ static bool stop_if_locked_down(struct ph_attempt *attempt)
         return false;
     }
     if (ph_queue_may_send(options->queue, attempt->item)) {
-        int result = ph_queue_is_passed_on(message) ? ph_delivery_return(options->deliveries, message, &err)
-                                                    : PH_ECONFLICT;
+        struct ph_id owner;
+        int result = ph_queue_is_passed_on(message) && ph_queued_owner(options->accounts, message, &owner)
+                         ? ph_delivery_return(options->deliveries, message, &err)
+                         : PH_ECONFLICT;
         if (result == PH_ECONFLICT) {
             result = ph_queue_act(options->queue, &message->id, PH_QUEUE_HOLD_ACCOUNT_DELEGATED, &err);
         }

@@ -3,6 +3,7 @@
 #include "admin/operations/functions.h"
 #include "auth/access.h"
 #include "auth/credential/second_factor.h"
+#include "auth/credential/valid_after.h"
 #include "auth/password/user_import.h"
 #include "base/local.h"
 #include "mailbox/user/quota.h"
@@ -41,6 +42,9 @@ static int export_user(struct ph_id user, void *ctx)
     }
     PH_TRY(ph_user_display_name(op->admin->accounts, user, &listing->arena, &display_name, op->err));
     PH_TRY(ph_quota_read_limits(op->admin->mailboxes, user, limits, op->err));
+    if (ph_valid_after_has_old_password(op->admin->accounts, user)) {
+        row.password = PH_BYTES(""); /* the file has no lockdowns */
+    }
     const struct ph_credential_text text = ph_credential_format(&row, &listing->arena);
     const struct ph_login_limits login = ph_access_limits(op->admin->accounts, user, &listing->arena);
     const enum ph_second_factor factor = ph_second_factor_of(op->admin->accounts, user);

@@ -5,6 +5,7 @@
 #include "account/customers.h"
 #include "admin/account/account_data.h"
 #include "auth/credential/second_factor.h"
+#include "auth/credential/valid_after.h"
 #include "auth/password/user_import.h"
 #include "base/local.h"
 
@@ -135,6 +136,9 @@ static int put_user(const struct dump *dump, const char *user, struct ph_provisi
     if (result != PH_OK || ph_provision_is_in_directory(&row)) {
         return result == PH_ENOTFOUND ? PH_OK : result; /* removed since it was listed */
     }
+    if (ph_valid_after_has_old_password(op->admin->accounts, ph_provision_id(op, user))) {
+        row.password = PH_BYTES(""); /* the file has no lockdowns */
+    }
     json_auto_t *value = json_object();
     PH_TRY(add_settings(op, PH_QUOTA_USER, user, settings, value));
     PH_TRY(add_access(op, user, &row, value));
@@ -206,7 +210,7 @@ static int put_rules(const struct dump *dump, const struct ph_rule_type *type)
     const struct ph_provision_rules rules = ph_provision_read_rules(dump->op, type, dump->all_domains);
     PH_TRY(put(dump, "rules", type->command, "value", json_array()));
     for (const struct ph_provision_rule *rule = rules.items; rule < rules.items + rules.count; rule++) {
-        if (rule->author == PH_AUTHOR_USER ||
+        if (rule->author == PH_AUTHOR_USER || rule->is_held ||
             !(rule->domain == NULL ? dump->has_site : ph_set_has(dump->domains, rule->domain))) {
             continue;
         }

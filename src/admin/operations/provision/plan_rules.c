@@ -334,7 +334,7 @@ static bool is_unwanted(const struct rules *rules, const struct ph_provision_rul
     const struct ph_provision_plan *plan = rules->plan;
     const char *pair =
         ph_arena_printf(rules->job.arena, "%s\t%s", rule->names[PH_RULE_SUBJECT], rule->names[PH_RULE_KEY]);
-    return rule->author != PH_AUTHOR_USER && !rule->is_removed &&
+    return rule->author != PH_AUTHOR_USER && !rule->is_removed && !rule->is_held &&
            (rule->domain == NULL ? plan->has_site : ph_set_has(plan->domains, rule->domain)) &&
            !(rules->type->kind == PH_RULE_SEND_AS && ph_set_has(plan->implied, pair));
 }

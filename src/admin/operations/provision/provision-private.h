@@ -57,6 +57,7 @@ struct ph_provision_rule {
     const char *domain;             /* the local domain that owns it; NULL: the site */
     enum ph_rule_author author;
     bool is_removed; /* a poster who is gone, and only keeps the group closed */
+    bool is_held;    /* by a lockdown */
 };
 struct ph_provision_rules {
     struct ph_provision_rule *items;

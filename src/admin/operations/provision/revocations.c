@@ -148,7 +148,73 @@ static bool is_later_holder(struct ph_provision_plan *plan, const char *name, ui
            ph_provision_has_user(plan, name);
 }
 
-/* Returns why a grant that was removed at WITHDRAWN_US must not return, or NULL. */
+/* Reports whether the store has a grant of KIND with NAMES. */
+static bool is_granted(struct ph_provision_plan *plan, int kind, const char *const *names)
+{
+    struct ph_operation *op = plan->op;
+    const char *subject = names[PH_RULE_SUBJECT];
+    for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+        if (kind == ph_kind_of_mapping(type)) {
+            return ph_set_has(json_object_get(plan->stored_mappings[type], subject), names[PH_RULE_KEY]);
+        }
+    }
+    if (kind == PH_RECORD_SHARES) {
+        json_auto_t *grantees = json_object();
+        return ph_provision_check(plan, NULL, subject, ph_provision_read_grantees(op, subject, grantees)) &&
+               ph_set_has(grantees, names[PH_RULE_KEY]);
+    }
+    if (kind != PH_RULE_SEND_AS && kind != PH_RULE_DEPUTY && kind != PH_RULE_POSTER) {
+        return false;
+    }
+    const struct ph_provision_rules rules =
+        ph_provision_read_rules(op, ph_rule_type_of((enum ph_account_state)kind), plan->stored_domains);
+    for (const struct ph_provision_rule *rule = rules.items; rule < rules.items + rules.count; rule++) {
+        if (strcmp(rule->names[PH_RULE_SUBJECT], subject) == 0 &&
+            strcmp(rule->names[PH_RULE_KEY], names[PH_RULE_KEY]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the present address of a renamed user who was created as NAME, if another user has NAME and the file lacks that address.
+ * Otherwise returns NAME. */
+static const char *before_reuse(struct ph_provision_plan *plan, const char *name)
+{
+    struct ph_operation *op = plan->op;
+    if (ph_name_held_since_us(op->admin->accounts, ph_bytes_str(name)) == 0 ||
+        !ph_provision_has_user(plan, name)) {
+        return name;
+    }
+    size_t count = 0;
+    const struct ph_renamed *renamed =
+        ph_ids_renamed(ph_accounts_states(op->admin->accounts), PH_BYTES(""), &op->arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (ph_bytes_eq(ph_id_first_address(renamed[i].id.text), ph_bytes_str(name))) {
+            const char *present = ph_arena_strdup(&op->arena, renamed[i].address);
+            if (!ph_set_has(plan->users, present) && ph_provision_has_user(plan, present)) {
+                return present;
+            }
+        }
+    }
+    return name;
+}
+
+/* Reports whether GRANT was written before a rename: the renamed user has it, and the file does not know their new address. */
+static bool is_of_renamed_user(struct ph_provision_plan *plan, const struct ph_provision_grant *grant)
+{
+    const char *const *names = grant->names;
+    if (grant->is_stored || names[PH_RULE_KEY] == NULL) {
+        return false;
+    }
+    const char *const present[] = {before_reuse(plan, names[PH_RULE_SUBJECT]),
+                                   before_reuse(plan, names[PH_RULE_KEY])};
+    return (present[PH_RULE_SUBJECT] != names[PH_RULE_SUBJECT] ||
+            present[PH_RULE_KEY] != names[PH_RULE_KEY]) &&
+           is_granted(plan, grant->kind, present);
+}
+
+/* Returns why GRANT must not be added, or NULL. WITHDRAWN_US is the time of its removal, or 0. */
 static const char *objection_to_return(struct ph_provision_plan *plan, const struct ph_provision_grant *grant,
                                        uint64_t withdrawn_us)
 {
@@ -164,7 +230,7 @@ static const char *objection_to_return(struct ph_provision_plan *plan, const str
             return "it ended when another account had the address";
         }
     }
-    return NULL;
+    return is_of_renamed_user(plan, grant) ? "it belongs to a renamed user who had the address" : NULL;
 }
 
 /* A line may have been written for an earlier holder of an address. */

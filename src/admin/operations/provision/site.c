@@ -190,6 +190,7 @@ struct ph_provision_rules ph_provision_read_rules(struct ph_operation *op, const
         out->author = rule->author;
         const bool is_domain_setting = type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key);
         out->is_removed = is_removed;
+        out->is_held = ph_rule_is_held(op->admin->accounts, type->kind, rule);
         const bool is_poster = type->kind == PH_RULE_POSTER && !ph_rule_has_ended(&job, rule);
         rules.count += (is_removed && !is_poster) || is_domain_setting ? 0 : 1;
     }
