@@ -18,6 +18,7 @@ sources = files(
   'replica.c',
   'acl/acl.c',
   'acl/group_rights.c',
+  'acl/makers.c',
   'acl/other_users.c',
   'acl/owners.c',
   'acl/rights.c',

@@ -18,6 +18,7 @@ struct run {
     bool has_folders;
     size_t next_folder;
     uint64_t folders_read;
+    uint64_t started_us;    /* a Unix time */
     struct ph_buf finished; /* the last user */
     struct ph_error damage; /* the first error that skipped a user */
 };
@@ -107,8 +108,12 @@ static int expire_user(struct ph_id user, void *ctx)
         return result;
     }
     e->counts->users++;
-    ph_buf_clear(&run->finished);
-    ph_buf_bytes(&run->finished, ph_user_name(options->accounts, user));
+    /* An address that the user got during the run is not their place in the list. */
+    const struct ph_bytes address = ph_user_name(options->accounts, user);
+    if (ph_address_row(ph_accounts_states(options->accounts), address).since_us < run->started_us) {
+        ph_buf_clear(&run->finished);
+        ph_buf_bytes(&run->finished, address);
+    }
     result = ph_long_walk_wants_save(&e->walk) ? save(run, e->err) : PH_OK;
     return result == PH_OK ? ph_long_walk_pace(&e->walk, 0, e->err) : result;
 }
@@ -180,6 +185,7 @@ int ph_expire_run(const struct ph_expire_options *options, struct ph_expire_coun
                        .starts_anew = options->restarts,
                        .saved_ms = ph_mono_ms(options->clock)}},
         .by = options->by == NULL ? (struct ph_by){0} : *options->by,
+        .started_us = ph_account_states_now_us(ph_accounts_states(options->accounts)),
         .finished = PH_BUF(NAME_BYTES_MAX),
     };
     run.by.protocol = "retention";

@@ -352,6 +352,26 @@ static void an_interrupted_run_resumes(void **state)
     assert_int_equal(run(f, days_after(f, moment(), 1)).users, 2);
 }
 
+static int rename_first(const struct ph_expire_found *found, void *ctx, struct ph_error *err)
+{
+    struct fixture *f = ctx;
+    if (f->mailboxes == 0) {
+        assert_int_equal(ph_id_rename(f->accounts, found->user, PH_BYTES("zoe@example.org"), PH_NO_ID, err), PH_OK);
+    }
+    return stop_at_second(found, ctx, err);
+}
+
+static void a_rename_during_a_run_skips_nobody(void **state)
+{
+    struct fixture *f = *state;
+    struct ph_expire_counts counts;
+    set_rule(f, "*", "m:INBOX", "1");
+    struct ph_expire_options options = days_after(f, moment(), 1);
+    options.found = rename_first;
+    assert_int_equal(ph_expire_run(&options, &counts, &f->err), PH_ECONFLICT);
+    assert_int_equal(run(f, days_after(f, moment(), 1)).users, 2);
+}
+
 static void the_mail_of_a_renamed_user_expires(void **state)
 {
     struct fixture *f = *state;
@@ -376,6 +396,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_mailbox_waits_after_it_gains_or_loses_a_use, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_rule_reads_only_what_can_be_due, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_interrupted_run_resumes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_rename_during_a_run_skips_nobody, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_mail_of_a_renamed_user_expires, set_up, tear_down),
     };
     int failed = 0;

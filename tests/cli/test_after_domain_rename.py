@@ -9,6 +9,7 @@ import pytest
 from support import domain_rename
 from support.domain_rename import FRIEND, NEW, OLD, fields, run_all, state_of
 from support.hosting import customer
+from support.lockdown import store_of
 from support.site import DOMAIN, SLOW, Site
 
 
@@ -184,3 +185,47 @@ def test_another_site_restores_a_renamed_domain_under_its_new_name(site, has_nam
         assert other.inbox(f"bo@{OLD}") == []
     else:
         assert other.json("restore", site.backups / "one", "--domain", NEW)["total"]["restored"] == 0
+
+
+def test_a_change_of_the_old_domains_customer_is_not_advised_for_the_new_one(site):
+    customer(site, OLD, "ann")
+    site.run("domain", "rename", OLD, NEW)
+    assert b"repeat it" not in site.server.cli("domain", "set", OLD, "--customer", "other", "--force").stderr
+
+
+@pytest.mark.unencrypted
+def test_a_rename_completes_the_copies_of_an_earlier_release(site):
+    """Release 0.4.0 copied each group, moved its rights to the copy, and then replaced its members by an alias, one by one."""
+    customer(site, OLD, "ann", "bob", "cy")
+    ann, bob, cy = (f"{name}@{NEW}" for name in ("ann", "bob", "cy"))
+    run_all(site, f"domain add {NEW}\ndomain set {OLD} --customer one --same-owner\ndomain set {NEW} --customer one --same-owner")
+    run_all(site, "\n".join(f"user rename {name}@{OLD} {name}@{NEW}" for name in ("ann", "bob", "cy")))
+    for domain in (OLD, NEW):
+        run_all(site, f"""
+            alias add --type group team@{domain} {ann}
+            alias add --type group all@{domain} team@{domain}
+            alias add --type group users@{domain} @{domain}
+        """)
+    run_all(site, f"""
+        alias add --type group team@{NEW} {bob}
+        mailbox grant {cy} INBOX group=all@{NEW} lrs
+        mailbox grant -- {cy} INBOX -group=team@{NEW} s
+    """)
+    rights = site.json("mailbox", "rights", cy, "INBOX")
+    site.server.stop()
+    with store_of(site) as store, store:
+        store.execute("INSERT INTO annotation SELECT mailboxid, ?, ? FROM annotation WHERE key LIKE 'C/%' LIMIT 1", [f"D/@{OLD}", NEW])
+    site.server.start()
+    site.run("domain", "rename", OLD, NEW)
+    assert site.json("mailbox", "rights", cy, "INBOX") == rights
+    assert [site.receive(f"{name}@{OLD}", name) for name in ("all", "users")] == [250, 250]
+    assert [site.inbox(user) for user in (ann, bob, cy)] == [["all", "users"], ["all", "users"], ["users"]]
+    site.run("check")
+
+
+def test_held_mail_counts_for_the_present_domain_of_its_owner(site):
+    [ann] = customer(site, OLD, "ann")
+    assert site.submit(ann, SLOW, "waits") == 250
+    site.run("queue", "hold", site.queue()[0]["id"])
+    site.run("domain", "rename", OLD, NEW)
+    assert f"1 message of {NEW} is held" in site.server.cli("attention", check=False).stdout.decode()

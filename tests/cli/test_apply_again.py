@@ -148,7 +148,7 @@ def test_the_aliases_of_an_earlier_tenure_do_not_return(site):
 
 @pytest.mark.parametrize("grant, revocation", [
     (f"deputy add {AL} {AMY}", f"deputy remove {AL} {AMY}"), (f"deputy add {AL} {AMY}", f"deputy add {AL} {AMY} --read-only"),
-    (f"alias add {AL} {OUTSIDE} --type forward", f"user lockdown {AL}"),
+    (f"alias add {AL} {OUTSIDE} --type forward", f"alias remove {AL} {OUTSIDE} --type forward"),
     (f"alias add team@acme.test {AL} --type group", f"alias remove team@acme.test {AL} --type group"),
     (f"shared-mailbox create desk@acme.test {AL}\nshared-mailbox create desk@acme.test {AMY}", f"mailbox revoke desk@acme.test INBOX {AL}"),
     (f"policy set {AL} outside-forwarding allow", f"policy set {AL} outside-forwarding deny"),
@@ -158,8 +158,6 @@ def test_a_revocation_is_not_undone_in_silence(site, grant, revocation):
     text = dump(site.server)
     assert warnings(site, text) == ""
     run_all(site, revocation)
-    if "lockdown" in revocation:
-        site.server.end_lockdown(AL, "a new password")
     assert AL in warnings(site, text) and warnings(site, text) == ""
 
 
@@ -270,3 +268,30 @@ def test_an_old_file_gives_the_next_holder_nothing_of_a_renamed_user(site):
     assert "it belongs to a renamed user" in warnings(site, text)
     both = f"users: {{{AL}: {{}}, alan@acme.test: {{}}}}\ngroups: {{hr@acme.test: [{AL}, alan@acme.test]}}"
     assert len(commands(site.server, both)) == 1
+
+
+def test_a_shared_mailbox_stays_one_after_a_change_of_customer(site):
+    run_all(site, f"shared-mailbox create desk@bank.test {BEA}\nalias add info@bank.test desk@bank.test")
+    site.run("domain", "set", "bank.test", "--customer", "next")
+    text = dump(site.server, "--with-passwords")
+    assert commands(site.server, text) == []
+    copy = domain_reuse.make_site(site.stack)
+    apply(copy.server, text)
+    assert copy.json("dump")["users"]["desk@bank.test"]["shared_with"] == [] and copy.receive("info@bank.test") == 250
+    assert commands(copy.server, text) == []
+
+
+def test_a_rename_is_not_taken_for_another_holder(site):
+    text = f"users: [{AL}]\naliases: {{info@acme.test: {AL}}}"
+    site.run("user", "rename", AL, "alan@acme.test")
+    result = apply(site.server, text, code=65)
+    assert "the user was renamed" in result["errors"][0]["message"] and result["warnings"] == []
+    site.run("user", "rename", "alan@acme.test", AL)
+    assert warnings(site, text) == ""
+
+
+def test_a_users_forward_to_a_subaddress_stays_their_own_after_a_rename(site):
+    Page(site.server).sign_in(AL).call("PUT", "forwarding", {"targets": ["amy+x@acme.test"], "keep_copy": False})
+    site.run("user", "rename", AMY, "amelia@acme.test", "--no-alias")
+    assert site.json("dump")["forwards"] == {} and commands(site.server, dump(site.server), "--prune", "--yes") == []
+    assert site.json("user", "show", AL)["forwards"] == ["amelia+x@acme.test"]

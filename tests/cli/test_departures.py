@@ -152,6 +152,24 @@ def test_a_resume_ends_the_forward_and_gives_back_no_shared_mail(site):
     assert site.json("user", "show", AL)["forwards"] == [BO]
 
 
+def test_a_resume_opens_no_share_that_a_group_was_denied(site):
+    run_all(site, f"""
+        alias add --type group {HR} ali@example.org
+        alias add --type group {HR} {BO}
+        alias add --type group all@example.org {HR}
+        alias add --type group desk@example.org {AL}
+        mailbox grant {BOSS} INBOX {AL} lr
+        mailbox grant -- {BOSS} INBOX -group=all@example.org lr
+        mailbox grant {CY} INBOX {AL} lrs
+        mailbox grant -- {CY} INBOX -group={HR} s
+        mailbox grant -- {CY} INBOX -group=desk@example.org w
+        user leave {AL}
+        user resume {AL}
+    """)
+    assert site.json("user", "show", AL)["access_to"] == [{"mailbox": "INBOX", "owner": CY, "rights": "lr"}]
+    assert {"identifier": f"-{AL}", "rights": "s"} in site.json("mailbox", "rights", CY, "INBOX")
+
+
 def test_a_group_outlasts_the_leaving_of_its_only_member(site):
     run_all(site, f"""
         alias add @example.org {CY}
@@ -184,7 +202,7 @@ def test_an_alias_import_undoes_no_lockdown(site):
     site.run("user", "lockdown", AL)
     assert "locked down" in import_aliases(site, text) and site.json("alias", "list", AL) == []
     site.server.end_lockdown(AL, "a new password")
-    assert "was removed earlier" in import_aliases(site, text) and len(site.json("alias", "list", AL)) == 1
+    assert "from before a lockdown" in import_aliases(site, text) and site.json("alias", "list", AL) == []
 
 
 def test_a_user_import_names_a_removed_user_whom_it_adds(site):

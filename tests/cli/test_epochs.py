@@ -7,10 +7,11 @@ import imaplib
 import pytest
 
 from support.jmap import Jmap
-from support.lockdown import lock_down_without_the_sweep
+from support.lockdown import lock_down_without_the_sweep, states
 from support.mail_path import OK, receive
 from support.managesieve import ManageSieve, literal
 from support.process import until
+from support.provisioning import apply
 from support.self_service import Page
 from support.site import DOMAIN, PASSWORD, SLOW, STRANGER, Site
 
@@ -93,6 +94,72 @@ def test_shares_are_held_one_by_one(site, lock_down):
     assert (sees(site, BOB), sees(site, CY), held(site)) == (["INBOX", "Public"], ["Work", "Next"], [])
     site.run("user", "lockdown", ANN)
     assert sees(site, BOB) == sees(site, CY) == []
+
+
+def of_bob(name):
+    return f'"Other Users.{BOB.replace(".", "_")}.{name}"'
+
+
+@both_ways
+def test_a_share_of_a_colleagues_mailbox_is_held_with_its_maker(site, lock_down):
+    dee = f"dee@{DOMAIN}"
+    site.add(dee)
+    for name in ("Plans", "Public"):
+        site.run("mailbox", "create", BOB, name)
+        site.run("mailbox", "grant", BOB, name, ANN, "lrka")
+    with imap(site, ANN) as client:
+        assert client.setacl(of_bob("Plans"), CY, "lra")[0] == client.setacl(of_bob("Public"), CY, "lr")[0] == "OK"
+        assert client.create(of_bob("Plans.Later"))[0] == "OK"
+    with imap(site, CY) as client:
+        assert client.setacl(of_bob("Plans"), dee, "lr")[0] == "OK"
+    with imap(site, BOB) as client:
+        assert client.setacl("Public", CY, "lr")[0] == "OK"  # it is now the owner's share
+    assert (sees(site, CY), sees(site, dee)) == (["Plans", "Later", "Public"], ["Plans"])
+    lock_down(site)
+    assert (sees(site, CY), sees(site, dee)) == (["Public"], [])
+    assert sorted(held(site)) == [("shares", f"{name} of {BOB} with {share}") for name, share in [
+        ("Plans", f"{CY} (lra)"), ("Plans", f"{dee} (lr)"), ("Plans.Later", f"{CY} (lra)")]]
+    keep(site, "shares")
+    assert (sees(site, CY), sees(site, dee), held(site)) == (["Plans", "Later", "Public"], ["Plans"], [])
+
+    site.run("user", "lockdown", ANN)
+    site.server.user_remove(ANN)
+    assert (sees(site, CY), sees(site, dee)) == (["Public"], [])
+    site.run("mailbox", "grant", BOB, "Plans", CY, "lr")
+    with imap(site, BOB) as client:
+        assert client.delete("Plans.Later")[0] == client.deleteacl("Plans", dee)[0] == "OK"
+    assert sees(site, CY) == ["Plans", "Public"] and states(site, "U") == []
+
+
+def test_an_open_session_loses_a_share_with_its_maker(site):
+    site.run("mailbox", "grant", BOB, "INBOX", ANN, "lra")
+    with imap(site, ANN) as client:
+        assert client.setacl(of_bob("INBOX"), CY, "lr")[0] == "OK"
+    assert site.receive(BOB, "secret") == 250
+    with imap(site, CY) as client:
+        assert client.select(of_bob("INBOX"), readonly=True)[0] == "OK"
+        site.run("user", "lockdown", ANN)
+        with contextlib.suppress(imaplib.IMAP4.error):
+            assert client.fetch("1:*", "(BODY.PEEK[])")[0] == "NO"
+
+
+@pytest.mark.parametrize("lock_down, removal", [(swept, None), (swept, "before"), (unswept, None), (unswept, "after")])
+def test_no_file_adds_a_forward_from_before_a_lockdown(site, lock_down, removal):
+    forward = [ANN, THIEF, "--type", "forward"]
+    text = f"forwards: {{{ANN}: {THIEF}}}"
+    apply(site.server, text)
+    if removal == "before":
+        site.run("alias", "remove", *forward)
+    lock_down(site)
+    if removal == "after":
+        site.run("alias", "remove", *forward)
+    result = apply(site.server, text)
+    assert result["changes"] == [] and "from before a lockdown" in result["warnings"][0]["message"]
+    assert b"from before a lockdown" in site.server.cli("alias", "import", "-", stdin=f"{ANN} {THIEF}\n".encode()).stderr
+    assert site.json("user", "show", ANN)["forwards"] == []
+    site.run("alias", "add", *forward)
+    site.run("alias", "remove", *forward)
+    assert len(apply(site.server, text)["changes"]) == 1
 
 
 def test_an_open_session_loses_a_share(site):

@@ -318,13 +318,15 @@ static int add_held_forward(const struct ph_mapping *forward, struct ph_bytes it
     return add_forward(forward, ctx);
 }
 
+/* The notes have the time of the last lockdown, by which a file's line is known to be older than that. */
 static int remove_forwards(struct ph_kind_run *run)
 {
+    const uint64_t epoch = ph_epoch_of(ph_accounts_states(run->admin->accounts), run->user);
     PH_LOCAL(forwards_fini) struct forwards forwards = {.run = run};
     PH_TRY(read_forwards(&forwards));
     PH_TRY(ph_forwards_list_held(run->admin->accounts, run->user, add_held_forward, &forwards, run->err));
     for (size_t i = 0; i < forwards.list.count; i++) {
-        PH_TRY(ph_withdrawn_note_mapping(run->admin, &forwards.list.items[i], run->err));
+        PH_TRY(ph_withdrawn_note_mapping_at(run->admin, &forwards.list.items[i], epoch, run->err));
         PH_TRY(ph_reference_remove(run->admin->accounts, &forwards.list.items[i], run->err));
     }
     return PH_OK;

@@ -3,7 +3,7 @@
  * Records which forwards users have set themselves (account/authors.h), so that `apply --prune` keeps them. The record follows a rename
  * of the user or of the target. Other types of mappings are ignored.
  *
- * Threads: any. Only the function that takes ERR blocks.
+ * Threads: any. Blocking: the store. A lookup blocks only for a subaddress in a mapping without `target_id`.
  */
 #ifndef PH_ADMIN_ACCOUNT_FORWARD_AUTHOR_H
 #define PH_ADMIN_ACCOUNT_FORWARD_AUTHOR_H

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/local.h"
 #include "mailbox/acl/acl.h"
+#include "mailbox/acl/makers.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/user/identity_item.h"
@@ -40,20 +41,36 @@ static int add_forward(const struct ph_mapping *forward, struct ph_bytes item, v
     return PH_OK;
 }
 
+static const char *describe_share(const struct listing *l, const struct ph_mailbox *mailbox,
+                                  const struct ph_acl_entry *entry)
+{
+    char letters[PH_RIGHTS_TEXT_MAX];
+    const struct ph_bytes name =
+        ph_mailbox_name_shown(mailbox->name, ph_mailboxes_separator(l->admin->mailboxes), l->arena);
+    const bool is_own = ph_id_eq(mailbox->user, l->user);
+    ph_rights_format(entry->rights, false, letters);
+    return ph_arena_printf(l->arena, "%s%s%s with %s (%s)", text_of(l, name), is_own ? "" : " of ",
+                           is_own ? "" : text_of(l, ph_user_name(l->admin->accounts, mailbox->user)),
+                           text_of(l, entry->identifier), letters);
+}
+
+/* An entry that only its maker's lockdown holds is in that user's list. */
 static int add_share(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx)
 {
     struct listing *l = ctx;
-    struct ph_mailboxes *mailboxes = l->admin->mailboxes;
-    char letters[PH_RIGHTS_TEXT_MAX];
-    if (ph_acl_is_held(mailboxes, l->user, &mailbox->id, entry->stored, entry->rights)) {
-        const struct ph_bytes name =
-            ph_mailbox_name_shown(mailbox->name, ph_mailboxes_separator(mailboxes), l->arena);
-        ph_rights_format(entry->rights, false, letters);
-        add(l, PH_RECORD_SHARES,
-            ph_arena_printf(l->arena, "%s with %s (%s)", text_of(l, name), text_of(l, entry->identifier),
-                            letters),
-            ph_acl_item(&mailbox->id, entry->stored, entry->rights, l->arena));
+    const struct ph_bytes item = ph_acl_item(&mailbox->id, entry->stored, entry->rights, l->arena);
+    if (ph_acl_is_held(l->admin->mailboxes, l->user, &mailbox->id, entry->stored, entry->rights) &&
+        !ph_epoch_allows(ph_accounts_states(l->admin->accounts), l->user, PH_RECORD_SHARES, item)) {
+        add(l, PH_RECORD_SHARES, describe_share(l, mailbox, entry), item);
     }
+    return PH_OK;
+}
+
+static int add_made_share(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx)
+{
+    struct listing *l = ctx;
+    ph_array_push(&l->items, ((struct ph_held_item){PH_RECORD_SHARES, ph_bytes_str(describe_share(l, mailbox, entry)),
+                                   ph_makers_name(mailbox->user, &mailbox->id, entry->stored, l->arena), true}));
     return PH_OK;
 }
 
@@ -144,6 +161,7 @@ static int add_all(struct listing *l)
     PH_TRY(ph_forwards_list_held(l->admin->accounts, l->user, add_forward, l, l->err));
     PH_TRY(add_identities(l));
     PH_TRY(ph_acl_list_given(l->admin->mailboxes, l->user, add_share, l, l->err));
+    PH_TRY(ph_acl_list_made(l->admin->mailboxes, l->user, add_made_share, l, l->err));
     PH_TRY(add_vacation(l));
     PH_TRY(add_script(l));
     const struct ph_bytes account = ph_term_account(l->user, l->arena);
@@ -168,4 +186,12 @@ int ph_held_items_list(const struct ph_admin *admin, struct ph_id user, struct p
     }
     ph_array_fini(&l.items);
     return result;
+}
+
+int ph_held_item_approve(const struct ph_admin *admin, struct ph_id user, const struct ph_held_item *item,
+                         struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(admin->accounts);
+    return item->is_made_share ? ph_makers_approve(states, item->item, user, err)
+                               : ph_epoch_approve(states, user, item->kind, item->item, err);
 }

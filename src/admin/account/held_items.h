@@ -12,7 +12,8 @@
 struct ph_held_item {
     int kind;             /* of account/records.def */
     struct ph_bytes name; /* to show */
-    struct ph_bytes item; /* for ph_epoch_approve */
+    struct ph_bytes item;
+    bool is_made_share; /* of another user's mailbox; ITEM is then a name of mailbox/acl/makers.h */
 };
 
 struct ph_held_items {
@@ -23,5 +24,7 @@ struct ph_held_items {
 /* The list is in ARENA. */
 int ph_held_items_list(const struct ph_admin *admin, struct ph_id user, struct ph_arena *arena,
                        struct ph_held_items *out_items, struct ph_error *err) PH_MUST_USE;
+int ph_held_item_approve(const struct ph_admin *admin, struct ph_id user, const struct ph_held_item *item,
+                         struct ph_error *err) PH_MUST_USE;
 
 #endif

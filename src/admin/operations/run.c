@@ -99,9 +99,10 @@ static int check_not_removed(const struct ph_op_declaration *declaration, struct
 }
 
 /* These complete a rename, keep its old name working, or retire that name. */
-static bool means_old_names(const char *operation)
+static bool means_old_names(const char *operation, const json_t *arguments)
 {
     return strstr(operation, "rename") != NULL || strstr(operation, "dkim") != NULL ||
+           (strcmp(operation, "domain set") == 0 && json_object_get(arguments, "customer") != NULL) ||
            strcmp(operation, "domain remove") == 0 || strcmp(operation, "alias remove") == 0;
 }
 
@@ -117,7 +118,7 @@ static const char *explain_old_name(const struct ph_op_declaration *declaration,
     struct ph_account_states *states = ph_accounts_states(accounts);
     if ((!ph_account_state_is_used(states, PH_DOMAIN_RENAMED) &&
          !ph_account_state_is_used(states, PH_ACCOUNT_NAME)) ||
-        means_old_names(declaration->name) ||
+        means_old_names(declaration->name, op->request->arguments) ||
         ph_domain_canonical(ph_grant_domain_of(given), &op->arena, &domain, NULL) != PH_OK) {
         return NULL;
     }

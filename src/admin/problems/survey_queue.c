@@ -2,11 +2,13 @@
 /* The queued mail that needs attention, counted by domain. Only the oldest messages are read, so that the cost is bounded.
  * This server's other held messages are counted from memory, so that one customer's backlog does not hide them. */
 #include "account/address.h"
+#include "account/ids.h"
 #include "admin/core/queue_rights.h"
 #include "admin/problems/survey.h"
 #include "auth/credential/tokens.h"
 #include "auth/grant.h"
 #include "base/json.h"
+#include "delivery/expand/queued_names.h"
 #include "delivery/policy/rules.h"
 #include "queue/cassandra/lanes.h"
 #include "queue/queue.h"
@@ -61,12 +63,22 @@ static const char *reported_domain(const struct tally *tally, const char *addres
     return json_object_iter_key(json_object_iter_at(tally->survey->domains, ph_arena_strdup(arena, domain)));
 }
 
+/* Returns the present address of the owner of MESSAGE, if that is an account which still exists. Otherwise returns the queued name. */
+static const char *owner_of(const struct tally *tally, const struct ph_queue_message *message)
+{
+    struct ph_operation *op = tally->survey->op;
+    struct ph_id user = {0};
+    return ph_queued_owner(op->admin->accounts, message, &user) && ph_id_is_set(user)
+               ? ph_arena_strdup(&op->arena, ph_user_name(op->admin->accounts, user))
+               : ph_queue_owner(message);
+}
+
 /* A message belongs to the domain of its owner, or else of its first local recipient. If that domain's administrators may not see it,
  * it is the site's. */
 static void count_message(struct tally *tally, const struct ph_queue_message *message)
 {
     const enum fault fault = fault_of(message, tally->now_us);
-    const char *domain = reported_domain(tally, ph_queue_owner(message));
+    const char *domain = reported_domain(tally, owner_of(tally, message));
     for (unsigned i = 0;
          fault != FAULT_COUNT && domain == NULL && message->user[0] == '\0' && i < message->recipient_count;
          i++) {

@@ -17,6 +17,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/acl/group_rights.h"
+#include "mailbox/acl/makers.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
@@ -136,12 +137,14 @@ bool ph_acl_is_held(struct ph_mailboxes *mailboxes, struct ph_id owner, const st
                     struct ph_bytes stored, unsigned rights)
 {
     struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    if (rights == 0 || is_negative(stored) || mailboxes->caps.acl_is_read_only ||
-        ph_epoch_of(states, owner) == 0) {
+    if (rights == 0 || is_negative(stored) || mailboxes->caps.acl_is_read_only || !ph_id_is_set(owner) ||
+        states == NULL || !ph_account_state_is_used(states, PH_ACCOUNT_EPOCH)) {
         return false;
     }
     PH_LOCAL_ARENA(arena);
-    return !ph_epoch_allows(states, owner, PH_RECORD_SHARES, ph_acl_item(mailbox, stored, rights, &arena));
+    const struct ph_bytes makers = ph_makers_get(states, ph_makers_name(owner, mailbox, stored, &arena), &arena);
+    return ph_makers_hold(states, makers, PH_NO_ID) ||
+           !ph_epoch_allows(states, owner, PH_RECORD_SHARES, ph_acl_item(mailbox, stored, rights, &arena));
 }
 
 static int approve(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *mailbox,
@@ -313,7 +316,37 @@ struct setting {
     bool is_copy;       /* as in struct ph_access */
     struct ph_id owner; /* not set for a negative entry that the server makes */
     bool may_be_coming; /* what is withdrawn: another datacenter may have given it */
+    struct ph_id maker; /* not set for the owner or an administrator */
 };
+
+/* The record of an entry's makers (mailbox/acl/makers.h) while the entry is written, and afterwards. */
+struct makers {
+    struct ph_bytes name;
+    struct ph_bytes during;
+    struct ph_bytes after;
+};
+
+/* A maker may have their own rights from another maker, who then counts too. */
+static struct makers plan_makers(const struct setting *setting, unsigned had, unsigned rights,
+                                 struct ph_arena *arena)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
+    const struct ph_uuid *mailbox = &setting->row.id;
+    const struct ph_bytes name = ph_makers_name(setting->owner, mailbox, setting->identifier, arena);
+    const struct ph_bytes old = ph_makers_get(states, name, arena);
+    const bool has_maker = ph_id_is_set(setting->maker);
+    struct ph_bytes added = PH_BYTES("");
+    if (has_maker && (rights & ~had) != 0 && !is_negative(setting->identifier)) {
+        const struct ph_bytes givers =
+            ph_makers_get(states, ph_makers_name(setting->owner, mailbox, setting->maker.text, arena), arena);
+        added = ph_makers_of_user(states, setting->maker, arena);
+        added = ph_makers_hold(states, givers, PH_NO_ID) ? added : ph_makers_join(added, givers, arena);
+    }
+    const struct ph_bytes all = ph_makers_join(old, added, arena);
+    const bool is_replaced =
+        !setting->is_copy && (had == 0 || rights == 0 || (!has_maker && setting->how == PH_ACL_REPLACE));
+    return (struct makers){name, all, is_replaced ? added : all};
+}
 
 static int set_once(const struct setting *setting, struct ph_error *err)
 {
@@ -344,6 +377,9 @@ static int set_once(const struct setting *setting, struct ph_error *err)
     if (result == PH_OK && (!setting->is_copy || (rights & ~had) == 0)) {
         result = approve(setting->mailboxes, setting->owner, mailbox, setting->identifier, rights, err);
     }
+    struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
+    const struct makers makers = plan_makers(setting, had, rights, &arena);
+    result = result == PH_OK ? ph_makers_set(states, makers.name, makers.during, err) : result;
     if (result == PH_OK && (has_entry || rights != 0 || setting->may_be_coming)) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
@@ -355,13 +391,14 @@ static int set_once(const struct setting *setting, struct ph_error *err)
         }
         char id[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&setting->row.id, id);
-        ph_account_announce_with(ph_mailboxes_account_states(setting->mailboxes), &plan,
+        ph_account_announce_with(states, &plan,
                                  PH_ACCOUNT_RIGHTS_CHANGED, ph_bytes_str(id));
         result = ph_db_apply(db, &plan, err);
     }
+    result = result == PH_OK ? ph_makers_set(states, makers.name, makers.after, err) : result;
     if (result == PH_OK && had != 0 && had != rights && !is_negative(setting->identifier)) {
         result =
-            ph_epoch_withdraw(ph_mailboxes_account_states(setting->mailboxes), setting->owner,
+            ph_epoch_withdraw(states, setting->owner,
                               PH_RECORD_SHARES, ph_acl_item(mailbox, setting->identifier, had, &arena), err);
     }
     free(reading.rows);
@@ -443,6 +480,7 @@ static int begin_setting(struct setting *setting, const struct ph_access *access
 {
     setting->owner = user;
     setting->is_copy = access->is_copy;
+    setting->maker = ph_rights_are_owners(access, user) ? PH_NO_ID : access->user;
     PH_TRY(find(setting->mailboxes, access, user, name, PH_RIGHT_ADMINISTER, arena, &setting->row, err));
     return setting->mailboxes->caps.acl_is_read_only
                ? ph_fail(err, PH_EINVALID, "in a keyspace shared with James, change rights through James")
@@ -520,6 +558,15 @@ bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_id
                                 NULL);
 }
 
+static int inherit_makers(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *parent,
+                          const struct ph_uuid *mailbox, struct ph_bytes stored, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
+    PH_LOCAL_ARENA(arena);
+    return ph_makers_set(states, ph_makers_name(owner, mailbox, stored, &arena),
+                         ph_makers_get(states, ph_makers_name(owner, parent, stored, &arena), &arena), err);
+}
+
 int ph_acl_inherit(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *parent,
                    const struct ph_uuid *mailbox, struct ph_error *err)
 {
@@ -537,7 +584,8 @@ int ph_acl_inherit(struct ph_mailboxes *mailboxes, struct ph_id owner, const str
             const struct ph_acl_row *row = &reading.rows[i];
             const unsigned rights = ph_rights_of_row(row->rights);
             if (!ph_acl_is_held(mailboxes, owner, parent, row->identifier, rights)) {
-                result = approve(mailboxes, owner, mailbox, row->identifier, rights, err);
+                result = inherit_makers(mailboxes, owner, parent, mailbox, row->identifier, err);
+                result = result == PH_OK ? approve(mailboxes, owner, mailbox, row->identifier, rights, err) : result;
                 ph_store_acl_put(&plan, mailbox, row, (struct ph_bytes){NULL, 0});
             }
         }
@@ -571,7 +619,75 @@ int ph_acl_hide_from_deputies(struct ph_mailboxes *mailboxes, const struct ph_ma
     return result;
 }
 
+struct copying {
+    struct ph_mailboxes *mailboxes;
+    struct ph_bytes from;
+    struct ph_bytes to;
+    struct ph_error *err;
+};
+
+static int copy_entry(const struct ph_mailbox_row *row, void *ctx)
+{
+    const struct copying *c = ctx;
+    const struct ph_id who = ph_id_stored(holder_in(c->to));
+    if (ph_id_eq(who, row->user) || !ph_id_is_current(ph_mailboxes_account_states(c->mailboxes), row->user) ||
+        ph_domains_are_apart(c->mailboxes->accounts, ph_owner_address(c->mailboxes, row->user),
+                             ph_owner_address(c->mailboxes, who))) {
+        return PH_OK;
+    }
+    PH_LOCAL_ARENA(arena);
+    struct reading reading = {.arena = &arena};
+    struct setting setting = {c->mailboxes, *row, c->to, PH_ACL_ADD, .owner = row->user};
+    const int result = ph_store_acl_list(c->mailboxes->db, &row->id, add_row, &reading, c->err);
+    for (size_t i = 0; i < reading.count; i++) {
+        if (ph_bytes_eq(reading.rows[i].identifier, c->from)) {
+            setting.rights = ph_rights_of_row(reading.rows[i].rights);
+        }
+    }
+    free(reading.rows);
+    setting.is_copy = ph_acl_is_held(c->mailboxes, row->user, &row->id, c->from, setting.rights);
+    return result == PH_OK && setting.rights != 0 ? set_entry(&setting, c->err) : result;
+}
+
+int ph_acl_copy_entries(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
+                        struct ph_error *err)
+{
+    return mailboxes->caps.acl_is_read_only
+               ? PH_OK
+               : ph_granted_mailboxes(mailboxes, from, copy_entry, &(struct copying){mailboxes, from, to, err}, err);
+}
+
 /* ---- A lockdown ---- */
+
+struct made {
+    struct ph_account_states *states;
+    struct ph_id user;
+    ph_acl_each *each;
+    void *ctx;
+};
+
+static int pass_made(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx)
+{
+    const struct made *made = ctx;
+    PH_LOCAL_ARENA(arena);
+    const struct ph_bytes name = ph_makers_name(mailbox->user, &mailbox->id, entry->stored, &arena);
+    return ph_makers_hold(made->states, ph_makers_get(made->states, name, &arena), made->user)
+               ? made->each(mailbox, entry, made->ctx)
+               : PH_OK;
+}
+
+int ph_acl_list_made(struct ph_mailboxes *mailboxes, struct ph_id user, ph_acl_each *each, void *ctx,
+                     struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct made made = {ph_mailboxes_account_states(mailboxes), user, each, ctx};
+    size_t count = 0;
+    const struct ph_id *owners = ph_makers_held_owners(made.states, user, &arena, &count);
+    for (size_t i = 0; i < count; i++) {
+        PH_TRY(ph_acl_list_given(mailboxes, owners[i], pass_made, &made, err));
+    }
+    return PH_OK;
+}
 
 struct stopping {
     struct ph_mailboxes *mailboxes;
@@ -595,7 +711,9 @@ static int stop_entry(const struct ph_mailbox *mailbox, const struct ph_acl_entr
 
 int ph_acl_lock_down(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err)
 {
-    return ph_acl_list_given(mailboxes, user, stop_entry, &(struct stopping){mailboxes, err}, err);
+    struct stopping stopping = {mailboxes, err};
+    PH_TRY(ph_acl_list_given(mailboxes, user, stop_entry, &stopping, err));
+    return ph_acl_list_made(mailboxes, user, stop_entry, &stopping, err);
 }
 
 /* ---- A user who goes ---- */

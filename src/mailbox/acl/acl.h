@@ -30,7 +30,8 @@ int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner_address,
 struct ph_acl_entry ph_acl_entry_of(const struct ph_mailboxes *mailboxes, struct ph_bytes stored,
                                     struct ph_arena *arena);
 
-/* Reports whether a lockdown of OWNER holds the entry (account/epoch.h). It then gives nothing, and is not listed. Does not block. */
+/* Reports whether a lockdown of OWNER (account/epoch.h) or of a maker (mailbox/acl/makers.h) holds the entry. It then gives nothing, and is
+ * not listed. Does not block. */
 bool ph_acl_is_held(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *mailbox,
                     struct ph_bytes stored, unsigned rights);
 /* Returns the item of the approval of an entry. */
@@ -40,6 +41,9 @@ typedef int ph_acl_each(const struct ph_mailbox *mailbox, const struct ph_acl_en
 /* Lists the entries of all mailboxes of USER that are not negative, also the held ones. */
 int ph_acl_list_given(struct ph_mailboxes *mailboxes, struct ph_id user, ph_acl_each *each, void *ctx,
                       struct ph_error *err) PH_MUST_USE;
+/* Lists the entries of other users' mailboxes that USER has made, and that their lockdown holds. */
+int ph_acl_list_made(struct ph_mailboxes *mailboxes, struct ph_id user, ph_acl_each *each, void *ctx,
+                     struct ph_error *err) PH_MUST_USE;
 /* James gives rights without asking for an approval, so beside it this removes those entries. Elsewhere the new epoch holds them. */
 int ph_acl_lock_down(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_error *err) PH_MUST_USE;
 
@@ -59,6 +63,9 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
 int ph_acl_set_stored(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
                       struct ph_bytes name, struct ph_bytes stored, enum ph_acl_how how, unsigned rights,
                       struct ph_error *err) PH_MUST_USE;
+/* Adds the rights of the stored identifier FROM to those of TO, in each mailbox that TO can reach. Does nothing beside James. */
+int ph_acl_copy_entries(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
+                        struct ph_error *err) PH_MUST_USE;
 
 /* ---- For the mailbox layer ---- */
 

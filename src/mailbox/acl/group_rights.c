@@ -19,6 +19,11 @@ bool ph_acl_is_group(struct ph_bytes identifier, struct ph_bytes *out_group)
     return true;
 }
 
+struct ph_bytes ph_acl_group(const char *sign, struct ph_id group, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "%s" PH_ACL_GROUP "%s", sign, ph_arena_strdup(arena, group.text)));
+}
+
 /* ---- The groups that have entries ---- */
 
 struct listing {
@@ -123,31 +128,44 @@ static int take_ids(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     return ph_store_acl_mailboxes_take(rows, take_id, ctx, err);
 }
 
-int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_id group,
-                            void (*each)(struct ph_id user, void *ctx), void *ctx, struct ph_error *err)
+int ph_granted_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes stored,
+                         int (*each)(const struct ph_mailbox_row *row, void *ctx), void *ctx,
+                         struct ph_error *err)
 {
-    if (!is_recorded(mailboxes, group)) {
-        return PH_OK;
-    }
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_value params[1];
     struct ids ids = {0};
-    ph_arena_init(&arena, 0);
-    const struct ph_db_read read = ph_store_acl_mailboxes_read(
-        ph_bytes_str(ph_arena_printf(&arena, PH_ACL_GROUP "%s", ph_arena_strdup(&arena, group.text))),
-        params);
+    const struct ph_db_read read = ph_store_acl_mailboxes_read(stored, params);
     int result = ph_db_query_each(mailboxes->db, &read, 1, NULL, take_ids, &ids, err);
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
         struct ph_mailbox_row row = {.id = ids.list.items[i]};
         result = read_mailbox(mailboxes, &arena, &row, err);
-        if (result == PH_OK) {
-            each(row.user, ctx);
-        }
-        result = result == PH_ENOTFOUND ? PH_OK : result;
+        result = result == PH_OK ? each(&row, ctx) : result == PH_ENOTFOUND ? PH_OK : result;
     }
     ph_array_fini(&ids.list);
-    ph_arena_fini(&arena);
     return result;
+}
+
+struct owners {
+    void (*each)(struct ph_id user, void *ctx);
+    void *ctx;
+};
+
+static int pass_owner(const struct ph_mailbox_row *row, void *ctx)
+{
+    const struct owners *owners = ctx;
+    owners->each(row->user, owners->ctx);
+    return PH_OK;
+}
+
+int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_id group,
+                            void (*each)(struct ph_id user, void *ctx), void *ctx, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    return is_recorded(mailboxes, group)
+               ? ph_granted_mailboxes(mailboxes, ph_acl_group("", group, &arena), pass_owner,
+                                      &(struct owners){each, ctx}, err)
+               : PH_OK;
 }
 
 static int prune(struct ph_mailboxes *mailboxes, struct ph_id group, struct ph_error *err)

@@ -18,9 +18,15 @@
 
 /* Reports whether IDENTIFIER, positive or negative, names a group. *OUT_GROUP is the rest: an address, or the text of an id. */
 bool ph_acl_is_group(struct ph_bytes identifier, struct ph_bytes *out_group);
+/* Returns the stored identifier of GROUP. SIGN is "" or "-". */
+struct ph_bytes ph_acl_group(const char *sign, struct ph_id group, struct ph_arena *arena);
 
 /* Records GROUP. Call it before an entry is written, and again afterwards in case ph_granted_groups_prune ran in between. */
 int ph_granted_group_add(struct ph_mailboxes *mailboxes, struct ph_id group,
+                         struct ph_error *err) PH_MUST_USE;
+/* Calls EACH with every mailbox that may have an entry for the identifier STORED. */
+int ph_granted_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes stored,
+                         int (*each)(const struct ph_mailbox_row *row, void *ctx), void *ctx,
                          struct ph_error *err) PH_MUST_USE;
 /* Calls EACH with the owner of every mailbox that grants rights to GROUP. */
 int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_id group,

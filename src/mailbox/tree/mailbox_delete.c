@@ -10,6 +10,7 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "mailbox/acl/acl.h"
+#include "mailbox/acl/makers.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/counts/counts.h"
@@ -21,6 +22,7 @@
 #include "mailbox/message/removal.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
+#include "mailbox/owner.h"
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/deleted_logs.h"
 #include "mailbox/tree/derived.h"
@@ -131,7 +133,7 @@ int ph_mailbox_remove_rows(struct ph_mailboxes *mailboxes, const struct ph_mailb
     }
     ph_path_cache_drop(mailboxes->paths, row);
     ph_shares_forget(mailboxes);
-    return result;
+    return result == PH_OK ? ph_makers_forget(ph_mailboxes_account_states(mailboxes), row->user, &row->id, err) : result;
 }
 
 /* What arrives meanwhile was sent before the mailbox went, and goes too. */

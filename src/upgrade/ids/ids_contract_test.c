@@ -11,6 +11,7 @@
 #include "account/domain_settings.h"
 #include "account/record_rows.h"
 #include "account/records.h"
+#include "admin/account/forward_author.h"
 #include "admin/core/operations.h"
 #include "db/account_index.h"
 #include "db/plan_observer.h"
@@ -475,6 +476,22 @@ static void check_leftovers(struct fixture *f)
 }
 CASE(leftovers)
 
+/* ---- A user has set a forward to a subaddress ---- */
+
+static void fill_own_forward(struct fixture *f)
+{
+    put_user(f, AL, "al");
+    put_mapping(f, AL, "forward:cy+x@a.test");
+    put_state(f, PH_RULE_AUTHOR, "u:" AL "\tforwards u:cy+x@a.test", "user\t" PH_RULE_YES "\t");
+}
+
+static void check_own_forward(struct fixture *f)
+{
+    const struct ph_mapping forward = {PH_BYTES(AL), PH_BYTES("cy+x@a.test"), PH_MAPPING_FORWARD};
+    assert_true(ph_forward_is_by_user(f->accounts, &forward, &f->mail.arena));
+}
+CASE(own_forward)
+
 /* ---- Two groups have rights but no members ---- */
 
 static void fill_empty_groups(struct fixture *f)
@@ -517,6 +534,7 @@ int main(void)
         cmocka_unit_test(test_unfinished_rename),
         cmocka_unit_test(test_unfinished_removal),
         cmocka_unit_test(test_leftovers),
+        cmocka_unit_test(test_own_forward),
         cmocka_unit_test(test_empty_groups),
         cmocka_unit_test(test_groups_of_a_directory),
     };

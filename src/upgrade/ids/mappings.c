@@ -265,6 +265,23 @@ static int attach(const struct conversion *c, struct ph_id id)
                : PH_OK;
 }
 
+/* The author of a forward is stored under its reference (admin/account/forward_author.c). */
+static int move_author(const struct conversion *c, struct ph_bytes source, struct ph_bytes from,
+                       struct ph_bytes to, struct ph_arena *arena)
+{
+    struct ph_accounts *accounts = c->admin->accounts;
+    const struct ph_authored old = {ph_term_account(ph_id_stored(source), arena),
+                                    ph_record_kind(PH_RECORD_FORWARDS)->name,
+                                    ph_term_account(ph_id_stored(from), arena), PH_BYTES(PH_RULE_YES), PH_AUTHOR_SITE};
+    struct ph_authored moved = old;
+    if (ph_bytes_eq(from, to) || ph_author_get(accounts, &old, arena) != PH_AUTHOR_USER) {
+        return PH_OK;
+    }
+    moved.key = ph_term_account(ph_id_stored(to), arena);
+    PH_TRY(ph_author_set(accounts, &moved, PH_AUTHOR_USER, PH_BYTES(""), c->err));
+    return ph_author_set(accounts, &old, PH_AUTHOR_SITE, PH_BYTES(""), c->err);
+}
+
 static int complete_row(const struct conversion *c, const struct ph_mapping_row *row)
 {
     PH_LOCAL_ARENA(arena);
@@ -276,6 +293,7 @@ static int complete_row(const struct conversion *c, const struct ph_mapping_row 
     }
     PH_TRY(find_reference(c, target, &arena, &target));
     PH_TRY(attach(c, ph_reference_id(target, &arena)));
+    PH_TRY(is_forward(row) ? move_author(c, source, target_of(row), target, &arena) : PH_OK);
     return replace_row(c, row, source, target, &arena);
 }
 

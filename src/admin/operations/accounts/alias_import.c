@@ -101,8 +101,11 @@ static int check_withdrawal(struct alias *alias, bool *out_is_skipped)
     uint64_t withdrawn_us = 0;
     PH_TRY(ph_withdrawn_get(op->admin->accounts, &granted, &withdrawn_us, op->err));
     PH_TRY(withdrawn_us > 0 ? find_objection(alias, withdrawn_us, &reason) : PH_OK);
+    uint64_t epoch = 0;
+    PH_TRY(ph_forward_find_lockdown(op->admin, &alias->mapping, withdrawn_us, &epoch, op->err));
+    reason = reason == NULL && epoch > 0 ? "it is from before a lockdown" : reason;
     *out_is_skipped = reason != NULL;
-    if (withdrawn_us > 0 && (alias->notes == NULL || strlen(alias->notes) < 1000)) {
+    if ((withdrawn_us > 0 || reason != NULL) && (alias->notes == NULL || strlen(alias->notes) < 1000)) {
         const char *target = ph_arena_strdup(&op->arena, granted.key);
         const char *note =
             reason != NULL

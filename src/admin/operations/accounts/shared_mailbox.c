@@ -160,7 +160,7 @@ static int read_names(struct ph_operation *op, struct ph_bytes *out_address, str
                        "in a keyspace shared with James, share mailboxes through James");
     }
     PH_TRY(ph_op_user_name(op, "address", out_address));
-    return ph_op_user_name(op, "group", out_name);
+    return json_object_get(op->request->arguments, "group") == NULL ? PH_OK : ph_op_user_name(op, "group", out_name);
 }
 
 int ph_op_shared_mailbox_create(struct ph_operation *op)
@@ -171,12 +171,17 @@ int ph_op_shared_mailbox_create(struct ph_operation *op)
     struct ph_id user = {0};
     struct grantee grantee = {0};
     PH_TRY(read_names(op, &address, &name));
-    PH_TRY(ph_domains_check_together(accounts, address, name, op->err));
-    PH_TRY(find_grantee(op, address, name, &grantee));
+    if (name.len > 0) {
+        PH_TRY(ph_domains_check_together(accounts, address, name, op->err));
+        PH_TRY(find_grantee(op, address, name, &grantee));
+    }
     const int result = check_shared(op, address, &user);
     PH_TRY(result == PH_ENOTFOUND ? ph_op_adding(op, address, false, add_account, NULL) : result);
     user = result == PH_OK ? user : ph_op_id_of(op, address);
     PH_TRY(create_mailboxes(op, user));
+    if (name.len == 0) {
+        return PH_OK;
+    }
     PH_TRY(change_mailboxes(op, user, grantee.identifier, NULL));
     struct ph_rule rule = {
         .subject = ph_term_account(user, &op->arena), .key = grantee.term, .value = PH_BYTES(PH_RULE_YES)};

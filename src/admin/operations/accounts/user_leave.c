@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `user leave`: the user keeps their mail and loses all access. New mail is forwarded or refused. `user resume` reopens the account. */
 #include "account/address.h"
+#include "account/mapping/groups.h"
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/references.h"
 #include "account/user_name.h"
@@ -12,6 +13,8 @@
 #include "admin/operations/policy/journal_address.h"
 #include "base/local.h"
 #include "delivery/expand/recipient.h"
+#include "mailbox/acl/acl.h"
+#include "mailbox/acl/group_rights.h"
 
 static bool is_closed(const struct ph_operation *op, struct ph_id user)
 {
@@ -186,6 +189,34 @@ static const char *name_sources(struct ph_operation *op, const char *intro, cons
     return text;
 }
 
+/* Returns PH_OK if one of LINKS makes its target a member of GROUP, and otherwise PH_ENOTFOUND. */
+static int find_membership(struct ph_operation *op, struct ph_id group, const struct ph_reference *link)
+{
+    int result = PH_ENOTFOUND;
+    for (; result == PH_ENOTFOUND && link != NULL; link = link->next) {
+        const struct ph_id source = link->mapping.source_id;
+        if (link->mapping.type == PH_MAPPING_GROUP) {
+            result = ph_id_eq(source, group) ? PH_OK : ph_group_has_member(op->admin->accounts, group, source, op->err);
+        }
+    }
+    return result;
+}
+
+/* The negative rights of the groups that USER is about to lose become their own, or the loss would open a mailbox. */
+static int keep_negative_rights(struct ph_operation *op, struct ph_id user, const struct ph_reference *links)
+{
+    struct ph_mailboxes *mailboxes = op->admin->mailboxes;
+    const char *own = ph_arena_printf(&op->arena, "-%s", ph_arena_strdup(&op->arena, user.text));
+    for (const struct ph_membership *item = ph_granted_groups(mailboxes, &op->arena); item != NULL; item = item->next) {
+        const int result = find_membership(op, item->group, links);
+        if (result != PH_ENOTFOUND) {
+            PH_TRY(result);
+            PH_TRY(ph_acl_copy_entries(mailboxes, ph_acl_group("-", item->group, &op->arena), ph_bytes_str(own), op->err));
+        }
+    }
+    return PH_OK;
+}
+
 /* The account opens last, so that an interrupted command can be repeated. */
 int ph_departure_reopen(struct ph_operation *op, struct ph_id user)
 {
@@ -195,6 +226,7 @@ int ph_departure_reopen(struct ph_operation *op, struct ph_id user)
         return PH_OK;
     }
     PH_TRY(find_links(op, user, &links));
+    PH_TRY(job.is_dry_run ? PH_OK : keep_negative_rights(op, user, links.removable));
     PH_TRY(remove_links(op, links.removable, job.is_dry_run));
     PH_TRY(set_closed(&job, PH_RECIPIENT_FORWARD_CHANGES));
     PH_TRY(ph_account_clear_kind(&job, PH_RECORD_FORWARDS));

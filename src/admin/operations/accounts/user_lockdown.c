@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `user lockdown` starts an epoch of a stolen account (account/epoch.h), and `user review` approves what is to act in it. */
-#include "account/epoch.h"
 #include "admin/account/held_items.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/accounts/rename_changes.h"
@@ -68,7 +67,7 @@ int ph_op_user_review(struct ph_operation *op)
         const struct ph_held_item *one = &held.items[i];
         const bool is_kept = selects(keep, one->kind);
         if (is_kept) {
-            PH_TRY(ph_epoch_approve(ph_accounts_states(accounts), user, one->kind, one->item, op->err));
+            PH_TRY(ph_held_item_approve(op->admin, user, one, op->err));
         }
         put_item(op, is_kept, one->kind, one->name);
     }

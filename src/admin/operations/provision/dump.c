@@ -101,18 +101,15 @@ static int add_access(struct ph_operation *op, const char *user, const struct ph
             json_object_del(grantees, *name); /* a group that has lost its members */
         }
     }
-    if (json_object_size(grantees) > 0) {
+    if (ph_provision_has_state(op, PH_ACCOUNT_SHARED, user)) {
         json_t *list = json_array();
         for (const char **name = ph_provision_sorted_keys(op, grantees); *name != NULL; name++) {
             json_array_append_new(list, json_string(*name));
         }
         json_object_set_new(out, "shared_with", list);
-    } else if (ph_provision_has_state(op, PH_ACCOUNT_SHARED, user)) {
-        ph_op_warn(op,
-                   ph_arena_printf(
-                       &op->arena,
-                       "the shared mailbox %s has no members, so it is written as a user without a password",
-                       user));
+        if (json_array_size(list) == 0) {
+            ph_op_warn(op, ph_arena_printf(&op->arena, "the shared mailbox %s has no members", user));
+        }
     } else if (ph_op_flag(op, "with-passwords")) {
         const struct ph_credential_text text = ph_credential_format(row, &op->arena);
         json_object_set_new(out, "password", ph_op_string(text.password));

@@ -381,6 +381,12 @@ static void check_user_keys(struct ph_provision_plan *plan, const json_t *node)
     }
 }
 
+static bool is_empty_list(const json_t *node)
+{
+    const json_t *items = json_object_get(node, "items");
+    return items != NULL && json_array_size(items) == 0;
+}
+
 static void plan_user(const struct section *section, struct owner *user, size_t index)
 {
     struct ph_provision_plan *plan = section->plan;
@@ -401,8 +407,11 @@ static void plan_user(const struct section *section, struct owner *user, size_t 
     }
     (void)ph_provision_check(plan, node, user->name, result);
     if (ph_node_get(node, "shared_with") != NULL) {
+        if (user->is_new && is_empty_list(ph_node_get(node, "shared_with"))) {
+            (void)ph_provision_step(plan, PH_PHASE_USERS, node, "shared-mailbox create", json_pack("{s:s}", "address", user->name));
+        }
         if (user->is_new) {
-            json_object_set_new(plan->new_shared, user->name, json_true());
+            json_object_set_new(plan->new_shared, user->name, json_boolean(!is_empty_list(ph_node_get(node, "shared_with"))));
         }
     } else if (user->is_new) {
         json_t *step = ph_provision_step(plan, PH_PHASE_USERS, node, "user import",
@@ -547,7 +556,8 @@ static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, c
     struct ph_operation *op = plan->op;
     json_auto_t *wanted = ph_provision_list(plan, node, "shared_with");
     json_auto_t *stored = json_object();
-    if (json_array_size(wanted) == 0) {
+    const bool is_valid = json_array_size(wanted) > 0 || is_empty_list(node);
+    if (!is_valid) {
         ph_provision_error(plan, node, "shared_with: expected a group or a user");
     } else if (!ph_set_has(plan->new_shared, mailbox) &&
                !ph_provision_has_state(op, PH_ACCOUNT_SHARED, mailbox)) {
@@ -581,7 +591,7 @@ static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, c
         }
     }
     for (const char **name = ph_provision_sorted_keys(op, stored);
-         json_array_size(wanted) > 0 && *name != NULL; name++) {
+         is_valid && *name != NULL; name++) {
         if (!ph_set_has(plan->implied, ph_arena_printf(&op->arena, "%s\t%s", mailbox, *name))) {
             prune_grantee(plan, node, mailbox, *name);
         }

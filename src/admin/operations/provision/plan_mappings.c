@@ -268,11 +268,11 @@ static const char *base_of(const struct ph_provision_plan *plan, struct ph_bytes
                            ph_policy_base_address(address, op->admin->subaddress_separator, &op->arena));
 }
 
-/* A new shared mailbox is the source of a link. */
+/* A new shared mailbox with members is the source of a link. */
 static bool is_added_earlier(const struct ph_provision_plan *plan, const char *name)
 {
     return ph_set_has(plan->routes, name) ||
-           (ph_set_has(plan->users, name) && !ph_set_has(plan->new_shared, name) &&
+           (ph_set_has(plan->users, name) && !ph_json_flag(plan->new_shared, name) &&
             !ph_provision_is_skipped(plan, name));
 }
 

@@ -143,7 +143,7 @@ struct ph_provision_plan {
 
     json_t *customers;    /* by domain, those that steps set; "" for none */
     json_t *leavers;      /* the set of users with "closed" */
-    json_t *new_shared;   /* the set of shared mailboxes that steps create */
+    json_t *new_shared;   /* the shared mailboxes that steps create; true for those with members */
     json_t *implied;      /* the set of "MAILBOX\tGRANTEE": the send-as grants of shared mailboxes */
     json_t *empty_groups; /* the set of those that are listed without a target */
     json_t *skipped;      /* the set of users and domains whose lines do not apply */

@@ -140,7 +140,7 @@ static int add_mapping(const struct ph_mapping *stored, void *ctx)
         json_object_set_new(sources, source, json_object());
     }
     json_object_set_new(json_object_get(sources, source), ph_arena_strdup(&listing->arena, mapping.target),
-                        json_boolean(ph_forward_is_by_user(listing->accounts, &mapping, &listing->arena)));
+                        json_boolean(ph_forward_is_by_user(listing->accounts, stored, &listing->arena)));
     return PH_OK;
 }
 
