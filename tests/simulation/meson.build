@@ -116,6 +116,7 @@ foreach name : [
   'ph_cql_prepare',
   'ph_cql_queue',
   'ph_deleter_start',
+  'ph_epoch_allows',
   'ph_http_admit_user',
   'ph_http_header',
   'ph_http_is_gone',
@@ -125,6 +126,7 @@ foreach name : [
   'ph_http_server_new',
   'ph_http_server_start',
   'ph_http_server_stop',
+  'ph_id_end',
   'ph_mailboxes_new',
   'ph_problem_raise',
   'ph_problems_sweep',
@@ -159,12 +161,23 @@ low_thresholds = static_library(
   build_by_default: false,
 )
 
+# The same for world/sweep.h.
+optional_sweep = static_library(
+  'optional-sweep',
+  files('../../src/admin/account/account_data.c'),
+  c_args: coverage_args + ['-DSIM_IS_ACCOUNT_DATA', '-include', 'simulation/world/sweep.h'],
+  include_directories: simulation_include,
+  dependencies: below,
+  build_by_default: false,
+)
+
 executable(
   'posthouse-simulator',
   files(
     'world/actions_accounts.c',
     'world/actions_domains.c',
     'world/actions_faults.c',
+    'world/actions_kinds.c',
     'world/actions_mail.c',
     'world/actions_replicas.c',
     'world/actions_sessions.c',
@@ -190,6 +203,7 @@ executable(
     'world/judge_queue.c',
     'world/judge_service.c',
     'world/judge_views.c',
+    'world/kinds.c',
     'world/limits.c',
     'world/link.c',
     'world/main.c',
@@ -201,9 +215,10 @@ executable(
     'world/s3.c',
     'world/servers.c',
     'world/smtp.c',
+    'world/sweep.c',
   ),
   dependencies: [simulated, test_below, below],
-  objects: low_thresholds.extract_all_objects(recursive: false),
+  objects: [low_thresholds.extract_all_objects(recursive: false), optional_sweep.extract_all_objects(recursive: false)],
   link_args: world_link_args,
   link_depends: link_needs,
 )

@@ -7,7 +7,7 @@ from support.declarations import operations
 
 NOT_DRAWN = {
     "it needs a service that is not simulated: ACME, LDAP or OpenID Connect":
-        "certificate renew, certificate remove, ldap link, second-factor oidc",
+        "certificate renew, certificate remove, ldap link",
     "OpenSSL generates or uses the key with random bytes of its own": "dkim generate, dkim import, dkim activate, dkim remove",
     "the simulated keyspace is not shared with James": "recompute-counters",
     "it is for SQLite and its mirrors": "mirror stop, mirror recover, check replace",
@@ -15,9 +15,8 @@ NOT_DRAWN = {
         "import begin, import put, import sweep, import subscribe, import script, import setting, import user, "
         "alias import, backup record, search delete",
     "only the admin API calls it": "mailbox subscribe-all",
-    "it needs a named administrator's session": "support grant, support revoke",
-    "the model has no groups and no mailboxes without an owner":
-        "poster add, poster remove, shared-mailbox create, shared-mailbox revoke",
+    "world/kinds.c only makes items": "support revoke, poster remove",
+    "the model has no mailboxes without an owner": "shared-mailbox create, shared-mailbox revoke",
     "it is for a datacenter that never returns, and every fault here ends": "queue takeover",
     "no fault moves a clock by days": "clock confirm",
     "the judge of problems must see every warning": "problem accept",
@@ -43,7 +42,7 @@ STEPS = [
     *(f"maintain ann {chore}" for chore in CHORES.split()),
     "import ann Lists", "add-user-by-import fay", "add-user dan", "leave bob", "rename-user cat eve", "remove-user dan",
     "create-token ann", "revoke-token ann", "rotate-key", "restart 1", "deliver ann", "retire-key", "rename-domain pat@old.example",
-    "forget-tasks",
+    "forget-tasks", "equip ann", "equip-with ann second_factor",
 ]  # fmt: skip
 
 
@@ -56,7 +55,8 @@ def kind_of(text):
 def test_every_operation_that_changes_data_is_drawn(simulator):
     drawn = {kind_of(step.text[2:]) for seed in range(1, 601) for step in simulator.draw(seed).steps}
     assert {kind_of(step) for step in STEPS} - drawn == set()
-    run = simulator.run(Plan.parse("site vault_days=30 encrypted=1 renamed_domain=1\n" + "".join(f"+6 a {step}\n" for step in STEPS)))
+    site = "site vault_days=30 encrypted=1 renamed_domain=1 kinds=1\n"
+    run = simulator.run(Plan.parse(site + "".join(f"+6 a {step}\n" for step in STEPS)))
     changing = {name for name, one in operations().items() if one.function != "NULL" and not one.flags & {"EXEMPT", "READS"}}
     listed = {name for names in NOT_DRAWN.values() for name in names.split(", ")}
     assert changing - run.operations == listed

@@ -18,7 +18,7 @@
 
 enum { CPU_SECONDS_MAX = 120, STALL_ONE_IN = 200, STREAM = 3000, CLOCK_ERROR_MAX_US = 500 };
 
-/* The bugs of docs/internals/testing.md. judge_problems.c injects its own. */
+/* The bugs of docs/internals/testing.md. judge_problems.c and sweep.c inject their own. */
 static void inject_bug(const char *bug)
 {
     if (strcmp(bug, "local-uids") == 0) {
@@ -32,7 +32,7 @@ static void inject_bug(const char *bug)
             "maildroplock WHERE mailboxId = ? AND node = 00000000-0000-1000-8000-000000000000";
     } else if (strcmp(bug, "competing-batch") == 0) {
         sim_cassandra.ignores_conditions = true;
-    } else if (!ph_bytes_has_word(PH_BYTES("none silent-problems stuck-problems"), ph_bytes_str(bug))) {
+    } else if (!ph_bytes_has_word(PH_BYTES("none silent-problems stuck-problems unheld-shares reused-ids"), ph_bytes_str(bug))) {
         sim_refuse_plan("unknown bug: %s", bug);
     }
 }

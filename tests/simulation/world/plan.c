@@ -52,6 +52,7 @@ static const struct sim_option options[] = {
     {"preemption", &sim_settings.preemption, "0 4 32"},
     {"digests", &sim_settings.digests, "0 0 1"},
     {"default_folders", &sim_settings.default_folders, "0 0 0 0 0 1"},
+    {"no_sweep", &sim_settings.no_sweep, "0 0 1"},
     {"schedule", &sim_settings.schedule, "0"},
     {0},
 };
@@ -77,6 +78,7 @@ const struct sim_area *const sim_areas[] = {&common,
                                             &sim_replica_area,
                                             &sim_session_area,
                                             &sim_upkeep_area,
+&sim_kind_area,
                                             NULL};
 
 /* Declares ROW, and loops over the rows of LIST in all areas. KEY is 0 in the last row of a list. */

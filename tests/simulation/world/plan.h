@@ -83,7 +83,7 @@ struct sim_area {
 };
 
 extern const struct sim_area sim_mail_area, sim_account_area, sim_setting_area, sim_fault_area;
-extern const struct sim_area sim_token_area, sim_storage_area, sim_domain_area;
+extern const struct sim_area sim_token_area, sim_storage_area, sim_domain_area, sim_kind_area;
 extern const struct sim_area sim_limit_area, sim_replica_area, sim_session_area, sim_upkeep_area;
 /* Ends with NULL. */
 extern const struct sim_area *const sim_areas[];

@@ -31,6 +31,7 @@ struct sim_settings {
     uint64_t digests; /* problems are mailed to an outside address */
     uint64_t preemption;
     uint64_t default_folders;
+    uint64_t no_sweep; /* see sweep.c */
 };
 
 extern struct sim_settings sim_settings;
@@ -88,6 +89,8 @@ unsigned sim_http(unsigned server, const char *method, const char *path, const c
 void sim_relay_start(void);
 /* Returns when the relay last deferred a message that it has not seen again, or 0. */
 int64_t sim_relay_last_deferral(void);
+/* Reports whether TEXT is or answers a message of kinds.c, and notes that it has left the site. */
+bool sim_take_probe(const char *text, const char *recipient);
 
 /* ---- A connection of lines ---- */
 
