@@ -5,6 +5,9 @@
     tests/isolation/changes_checker.py [--release 0.3.0] [--cassandra] [--verbose] SEED... | FIRST-LAST
     tests/isolation/changes_checker.py --seconds 3600 FIRST
 
+On SQLite, a seed that is divisible by 3 runs without the sweep: the rows that a lockdown or the removal of a user has deleted are put back,
+and so are the tokens, roles and support grants that the removal or handover of a domain has deleted.
+
 The kinds of violation:
     rights          a token or an administrator covers a domain that the model does not give them
     rights-moved    the same, and they cover none of the domains that they began with
@@ -16,7 +19,10 @@ The kinds of violation:
     mail-ended      mail has followed a link that has ended
     mail            mail has arrived by no known route
     queue-tenure    mail that was queued in an earlier tenure is delivered; within one tenure, the kind is queue
-    record          an account has a setting, a rule, a token, a mailbox or a script of another account
+    record          an account has a record of another account, or one that has ended or awaits `user review`
+    factor, support, poster, push
+                    a sign-in despite a second factor, a support login, posting to a closed group, or a push subscription works
+    legal-hold      an account under a legal hold is removed
     hold            a customer has released what the site held
     change          a domain has changed its customer without the --force that it needs; change-unlisted: its links are not listed
     restore         a restore has added a user to a domain that has changed hands
@@ -90,6 +96,7 @@ class Run:
         self.violations, self.log, self.seen, self.turn = [], [], set(), 0
         with contextlib.ExitStack() as stack:
             site = ProbedSite(stack, Model(), self.report, binary, node and stack.enter_context(keyspace(node, binary)))
+            site.model.has_sweep = seed % 3 != 0 or bool(node) or binary != BINARY
             actor = Steps(site, seed, self.log)
             try:
                 for turn, step in enumerate([actor.furnish] + [actor.step] * steps):

@@ -11,6 +11,11 @@ ALL = "all"
 MAPPINGS = ("alias", "group")
 RULES = ("journal", "outside-forwarding")
 ACCESS = ("share", "deputy", "send-as")
+NOBODY = "removed"  # the poster that keeps a group closed
+# The marks that end with a lockdown or a leave, and those that a lockdown holds. The others stay.
+CREDENTIALS, HELD = ("tokens", "push", "support_grants"), ("sender", "identities", "auto_replies")
+# The names that `user review` has for edges and marks, where they differ.
+REVIEWED_AS = {"forward": "forwards", "redirect": "scripts", "share": "shares", "auto_replies": "vacation"}
 
 
 def domain_of(name):
@@ -38,6 +43,23 @@ class Rights:
 
 
 @dataclasses.dataclass(eq=False)
+class Factor:
+    """An authenticator app. After a restore or `apply` it is lost: the password alone is refused, and no code works."""
+
+    secret: str
+    codes: list  # the unused recovery codes
+    is_held: bool = False
+    has_codes: bool = True
+    is_lost: bool = False
+    tries: int = 0  # of the app's codes
+    is_used: bool = False  # the next code of the app needs a wait
+    probed: tuple = ()
+
+    def lost(self):
+        return dataclasses.replace(self, codes=list(self.codes), is_lost=True, probed=())
+
+
+@dataclasses.dataclass(eq=False)
 class Account:
     id: int
     name: str
@@ -50,24 +72,37 @@ class Account:
     marks: list = dataclasses.field(default_factory=list)
     lockdowns: int = 0
     needs_password: bool = False  # since a lockdown
+    factor: Factor | None = None
 
     def accepts(self, secret):
         return secret == self.password or self.secrets.get(secret, False) is not False
 
+    def acting(self, kind):
+        return [one for one in self.marks if one.kind == kind and not one.ended and not one.held_by]
+
 
 @dataclasses.dataclass(eq=False)
 class Mark:
-    """A record of an account that affects neither mail nor logins here. No other record contains its `text`."""
+    """A record of an account that does not affect the other probes. It shows as `text`, which is unique unless the record is a flag."""
 
+    kind: str  # of records.def
     text: str
-    is_of_address: bool  # it is for a subaddress, which a rename leaves behind
     is_sure: bool = True
     is_applied: bool = False  # a file has stored it again, for whoever had the name
+    ended: str = ""
+    held_by: dict = dataclasses.field(default_factory=dict)  # as of an Edge
+    secret: str = ""
+    party: Account | None = None  # the administrator of a support grant
+
+    @property
+    def is_of_address(self):
+        """It is for a subaddress, which a rename leaves behind."""
+        return self.kind in ("route", "aliases")
 
 
 @dataclasses.dataclass(eq=False)
 class Edge:
-    """A mapping, forward, redirect or rule of `source`, or the access of `target` to `source`."""
+    """A mapping, forward, redirect, poster or rule of `source`, or the access of `target` to `source`."""
 
     kind: str
     source: str
@@ -78,6 +113,7 @@ class Edge:
     is_in_restore: bool = False  # a restore has had the chance to bring it back
     since: int = 0
     account: int | None = None  # the one that a redirect was stored for
+    held_by: dict = dataclasses.field(default_factory=dict)  # the ids of the accounts that need a review first, each with the reason
 
 
 @dataclasses.dataclass(eq=False)
@@ -93,6 +129,7 @@ class Link:
 class Model:
     def __init__(self):
         self.clock = 0
+        self.has_sweep = True  # without it, what a lockdown would remove is held
         self.domains, self.tenures = {}, {}  # by name; a tenure is the time of its start
         self.accounts, self.edges, self.tokens, self.links = [], [], {}, []
         self.removed = set()  # names of users and domains
@@ -116,6 +153,12 @@ class Model:
     def find(self, *kinds, source=None, target=None):
         return [one for one in self.edges if not one.ended and (not kinds or one.kind in kinds) and source in (None, one.source)
                 and target in (None, one.target)]
+
+    def acting(self, *kinds, **ends):
+        return [one for one in self.find(*kinds, **ends) if not one.held_by]
+
+    def marks(self):
+        return [mark for one in self.accounts for mark in one.marks]
 
     def peers(self, name):
         """Returns the domains of the customer of an address or a domain, or none if it is outside the site."""
@@ -182,10 +225,23 @@ class Model:
 
     def access(self, kinds, owner, account):
         """Returns whether ACCOUNT must have, and whether it may have, one of these kinds of access to the address OWNER."""
-        edges = [one for one in self.find(*kinds, source=owner) if self.resolves_to(one.target, account)]
+        edges = [one for one in self.acting(*kinds, source=owner) if self.resolves_to(one.target, account)]
         is_inside, holder = self.is_inside(owner, account.name), self.user(owner)
         is_sure = holder and self.is_active(holder) and any(one.is_sure and one.target == account.name for one in edges)
         return bool(is_inside and is_sure), is_inside and (bool(edges) or ("send-as" in kinds and self.resolves_to(owner, account)))
+
+    def posting(self, group, account):
+        """Returns whether ACCOUNT must be, and whether it may be, allowed to write to a group that has posters."""
+        posters = self.find("poster", source=group)
+        own = [one for one in posters if one.target == account.name]
+        members = [one.target for one in self.find(*MAPPINGS, source=group) if one.is_sure and self.user(one.target)]
+        must = any(one.is_sure for one in own) and any(name in self.required(name) for name in members)
+        return must and self.is_inside(group, account.name), bool(own) or not any(one.is_sure for one in posters)
+
+    def support(self, mark, account):
+        """Returns whether the administrator of a grant must be, and whether they may be, able to log in as ACCOUNT."""
+        may = not mark.ended and self.is_active(account) and self.may_manage(mark.party, account.name)
+        return may and mark.is_sure and mark.party.rights.is_sure and not mark.party.factor, may and not mark.party.factor
 
     def bans(self, account):
         return [one for name in (account.name, domain_of(account.name)) for one in self.find("outside-forwarding", source=name)]
@@ -203,12 +259,15 @@ class Model:
 
     def possible(self, address, extra=lambda edge: False, ignores_bans=False):
         """Returns the users and outside addresses that may get the mail for ADDRESS. The EXTRA edges count although they have ended."""
-        edges = [one for one in self.edges if extra(one) or not (one.ended or self.is_stale(one))]
+        edges = [one for one in self.edges if extra(one) or not (one.ended or one.held_by or self.is_stale(one))]
         found, seen, pending = set(), set(), [address]
         while pending:
             if (name := pending.pop()) in seen:
                 continue
             seen.add(name)
+            if any(one.is_sure for one in self.find("poster", source=name)):
+                pending += [one.target for one in edges if one.kind == "journal" and one.source in (ALL, domain_of(name))]
+                continue
             account = self.user(name)
             if not self.peers(name) or (account and account.state != "closed"):
                 found.add(name)
@@ -223,16 +282,16 @@ class Model:
 
     def required(self, name, seen=()):
         """Returns the users and outside addresses that must get the mail for NAME, apart from journals."""
-        account, forwards = self.user(name), self.find("forward", source=name)
+        account, forwards = self.user(name), self.acting("forward", source=name)
         if not self.peers(name):
             return {name}
-        if name in seen or (account and account.state == "closed"):
+        if name in seen or (account and account.state == "closed") or self.find("poster", source=name):
             return set()
         if self.is_suspended(name) or (account and (account.state != "active" or self.bans(account))):
             is_stopped = account and (not self.is_active(account) or any(one.is_sure for one in self.bans(account)))
             is_kept = not forwards or (is_stopped and not any(self.is_inside(name, one.target) for one in forwards))
             return {name} if account and is_kept else set()
-        edges = forwards or self.find(*(["redirect"] if account else MAPPINGS), source=name)
+        edges = forwards or self.acting(*(["redirect"] if account else MAPPINGS), source=name)
         found = [self.required(one.target, (*seen, name)) for one in edges if one.is_sure and not self.is_stale(one)]
         return set().union(*found, [name] if account and not forwards else [])
 
@@ -263,8 +322,21 @@ class Model:
         if ended or unsure:
             self.end_with_targets()
 
-    def doubt_marks(self, domain=None):
-        self.doubt([mark for one in self.accounts if domain in (None, domain_of(one.name)) for mark in one.marks])
+    def settle(self):
+        """Records what follows from a step. The posters and rights of a group end with it, and a support grant needs its role."""
+        self.end_with_targets()
+        for edge in self.find("poster", *ACCESS):
+            if (group := edge.source if edge.kind == "poster" else edge.target).startswith("team@"):
+                members = self.find(*MAPPINGS, source=group)
+                self.end([] if members else [edge], "replacement")
+                edge.is_sure &= any(one.is_sure for one in members)
+        for account in self.users():
+            for mark in account.acting("support_grants"):
+                mark.is_sure &= bool(self.covered(mark.party.rights) & {ALL, domain_of(account.name)})
+                self.end([] if mark.party.rights else [mark], "command")
+
+    def doubt_marks(self):
+        self.doubt([one for one in self.marks() if one.kind != "holds"])
 
     def add(self, kind, source, target, author="site", is_sure=True):
         if kind in (*RULES, "redirect") and is_sure:
@@ -289,6 +361,7 @@ class Model:
     def user_passwd(self, account, password):
         account.secrets = dict.fromkeys([*account.secrets, account.password], False)
         account.password, account.needs_password = password, False
+        self.end(account.acting("tokens"), "command")
         self.end_sessions(account)
 
     def invite(self, secret, account, maker):
@@ -298,21 +371,48 @@ class Model:
     def user_suspend(self, account):
         account.state = "closed" if account.state == "closed" else "suspended"
 
+    def end_credentials(self, account, reason):
+        account.rights, account.secrets = None, dict.fromkeys(account.secrets, False)
+        self.end_sessions(account)
+        self.end([one for one in account.marks if one.kind in CREDENTIALS] + [one for one in self.marks() if one.party is account], reason)
+
+    def begin_epoch(self, account, reason):
+        """Records what a lockdown and a handover have in common."""
+        self.end_credentials(account, reason)
+        account.lockdowns += 1
+        edges = self.find("forward", "redirect", *ACCESS, source=account.name) + self.find("send-as", "deputy", target=account.name)
+        for one in edges + [one for one in account.marks if one.kind in HELD]:
+            one.held_by[account.id] = reason
+        if account.factor:
+            account.factor.is_held, account.factor.has_codes = True, False
+
+    def review(self, account, kind):
+        for one in self.edges + account.marks:
+            if kind in (ALL, REVIEWED_AS.get(one.kind, one.kind)):
+                one.held_by.pop(account.id, None)
+        if account.factor and kind in (ALL, "second_factor"):
+            account.factor.is_held = False
+
     def shut_out(self, account, reason):
         """Records a lockdown, a leave or a removal."""
-        name, account.rights, account.secrets = account.name, None, dict.fromkeys(account.secrets, False)
-        self.end_sessions(account)
-        self.end(self.find("forward", "redirect", source=name) + self.find("send-as", "deputy", target=name), reason)
-        leading = [one for one in self.find() if self.resolves_to(one.target, account) and (one.kind, reason) != ("alias", "leave")]
+        name = account.name
+        swept = self.find("forward", "redirect", source=name) + self.find("send-as", "deputy", target=name)
         if reason == "lockdown":
-            account.lockdowns, account.needs_password = account.lockdowns + 1, True
+            self.begin_epoch(account, reason)
+            account.needs_password = True
+            swept += [one for one in account.marks if one.kind in ("identities", "auto_replies")]
+            self.end(swept if self.has_sweep else [], reason)
+            self.user_suspend(account)
+            return
+        self.end_credentials(account, reason)
+        self.end(swept, reason)
+        leading = [one for one in self.find() if self.resolves_to(one.target, account) and (one.kind, reason) != ("alias", "leave")]
         if reason == "removal":
-            self.end(self.find(source=name) + self.find(*MAPPINGS, "forward", "share", "journal", target=name), reason)
+            self.end(self.find(source=name) + self.find(*MAPPINGS, "forward", "share", "journal", "poster", target=name), reason)
             self.removed.add(name)
-        self.doubt([one for one in leading if not one.ended and (reason != "lockdown" or one.kind in ACCESS)])
-        self.doubt(self.find(*ACCESS, source=name) + account.marks)
-        self.user_suspend(account)
-        account.state = {"leave": "closed", "removal": "removed"}.get(reason, account.state)
+        self.doubt([one for one in leading if not one.ended])
+        self.doubt(self.find(*ACCESS, source=name) + [one for one in account.marks if one.kind != "holds"])
+        account.state = {"leave": "closed", "removal": "removed"}[reason]
 
     def user_resume(self, account):
         """A leaver loses their forward, their colleagues' forwards, and each group that has another member."""
@@ -385,11 +485,8 @@ class Model:
         kept = {key for key, one in self.domains.items() if customer and one.customer == customer} | {name}
         self.end([one for one in self.find(*MAPPINGS) if domain_of(one.source) == name and domain_of(one.target) not in kept], "customer")
         for account in self.users(name):
-            account.rights, account.secrets = None, dict.fromkeys(account.secrets, False)
-            account.lockdowns += 1
+            self.begin_epoch(account, "customer")
             self.locked_out.append(account)
-            self.end_sessions(account)
-            self.doubt(self.find(source=account.name) + self.find(*ACCESS, target=account.name) + account.marks)
         self.end_with_targets()
 
     def domain_set(self, name, customer, is_same_owner=False):
@@ -410,7 +507,7 @@ class Model:
         self.doubt([one for one in links if not one.ended and one.kind not in (*MAPPINGS, "forward")])
         if is_leaving or (is_joining and domain.had_addresses):
             self.begin_tenure(name)
-            self.doubt_marks(name)
+            self.doubt([mark for one in self.users(name) for mark in one.marks if mark.is_of_address or mark.kind in CREDENTIALS])
             self.end([one for one in self.links if domain_of(one.account.name) == name and not one.ended], "tenure")
             self.doubt([one for one in self.find(*RULES, source=name) if one.author != "site"])
             redirects = [one for one in self.find("redirect") if one.account]
@@ -435,7 +532,7 @@ class Model:
             stays = [dataclasses.replace(one, is_sure=False) for one in stays]
             self.retarget(name, moved)
             self.edges += stays
-            for edge in edges:
+            for edge in edges + self.find("poster", source=name):
                 edge.source = moved
             self.add("alias", name, moved, is_sure=any(one.is_sure for one in edges))
         for account in self.users(old):
@@ -464,6 +561,10 @@ class Model:
             return now.customer != then.customer
         return any(one.id > backup.clock for one in self.users(name))  # it stands alone or was added again, and nothing shows for whom
 
+    def held_since(self, thing, accounts):
+        """Returns who holds a THING that a restore adds. It and its ACCOUNTS are those of the backup."""
+        return thing.held_by | {one.id: "lockdown" for one in accounts if one and self.by_id(one).lockdowns > one.lockdowns}
+
     def restore_account(self, earlier, name):
         account = self.by_id(earlier)
         if account.password != earlier.password:
@@ -471,7 +572,10 @@ class Model:
         account.secrets.pop(account.password, None)
         account.names[account.name] = False
         account.needs_password = earlier.needs_password or account.lockdowns > earlier.lockdowns
-        account.name, account.state = name, earlier.state
+        account.name, account.state, account.factor = name, earlier.state, earlier.factor and earlier.factor.lost()
+        for mark, then in zip(account.marks, earlier.marks, strict=False):
+            if mark.kind in HELD:
+                mark.ended, mark.held_by = then.ended, self.held_since(then, [earlier])
         if account.needs_password:
             self.user_suspend(account)
         for edge in self.find("redirect"):
@@ -491,7 +595,9 @@ class Model:
                     continue
                 is_parted = backup.is_inside(edge.source, edge.target) and self.peers(target) and not self.is_inside(source, target)
                 if is_allowed and (was_missing or not is_parted):
-                    self.edges.append(Edge(edge.kind, source, target, edge.author, is_sure=False, is_in_restore=True, since=self.tick()))
+                    holders = {"send-as": [edge.source, edge.target], **dict.fromkeys(("forward", "redirect", "share"), [edge.source])}
+                    self.edges.append(Edge(edge.kind, source, target, edge.author, is_sure=False, is_in_restore=True, since=self.tick(),
+                                           held_by=self.held_since(edge, map(backup.user, holders.get(edge.kind, [])))))
                     self.domains[domain_of(source)].had_addresses |= edge.kind in MAPPINGS
                 else:
                     self.edges.append(Edge(edge.kind, source, target, is_sure=False, ended="customer", is_in_restore=True))
@@ -500,8 +606,10 @@ class Model:
         """Returns the model of an empty site to which this one's dump is applied."""
         other = self.snapshot()
         other.tokens, other.links, other.accounts = {}, [], other.users()
-        other.doubt_marks()
-        other.edges = [one for one in other.find() if one.kind not in ("share", "redirect") and one.author != "user"]
+        other.doubt(other.marks())
+        other.end([one for one in other.marks() if one.kind in CREDENTIALS], "command")
+        other.edges = [one for one in other.acting() if one.kind not in ("share", "redirect") and one.author != "user"]
         for account in other.accounts:
             account.rights, account.secrets, account.sessions, account.names = None, {}, {}, dict.fromkeys(account.names, False)
+            account.factor = account.factor and account.factor.lost()
         return other

@@ -6,10 +6,14 @@ import functools
 import imaplib
 import itertools
 import json
+import pathlib
 import re
+import tempfile
 
-from changes_model import ALL, MAPPINGS, domain_of
+from changes_model import ALL, MAPPINGS, NOBODY, domain_of
+from changes_records import RecordProbes
 
+from support.certificates import Authority
 from support.delegation import Client, client
 from support.dns import NameServer
 from support.logins import OK
@@ -21,7 +25,7 @@ from support.site import SLOW, STRANGER, Site, letter
 TAG = re.compile(r"\bmark-\d+\b")
 
 
-class ProbedSite(Site):
+class ProbedSite(RecordProbes, Site):
     """Mail that arrives by LMTP is quarantined, because its milter is missing. `report` takes a kind, a subject and a text."""
 
     def __init__(self, stack, model, report, binary, store=None):
@@ -33,6 +37,9 @@ class ProbedSite(Site):
                     "dns": {"resolvers": [resolver], "dnssec": "off"}, "limits": {"errors": 1000}}
         if binary != BINARY:
             settings["compatibility_level"] = 3  # an earlier release needs it for the quarantine and for its newest rules
+        else:
+            self.authority = Authority(pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())))
+            settings["jmap"] = {"push": "any", "push_ca_file": str(self.authority.certificate)}
         super().__init__(stack, settings | (store or {}), protocols=("smtp", "lmtp", "admin"), binary=binary)
         self.server.address = functools.cache(self.server.address)  # it reads the whole log
         self.model, self.report = model, report
@@ -62,23 +69,12 @@ class ProbedSite(Site):
             self.probe_console(account)
         for account in self.model.users():
             self.probe_marks(account)
+            self.probe_support(account)
+            self.probe_factor(account)
+        self.probe_push()
         for number, link in enumerate(self.model.links):
             reason = self.model.objection(link)
             self.compare(f"link-{reason}", f"link {number} for account {link.account.id}", self.works(link), link.is_sure, not reason)
-
-    def probe_marks(self, account):
-        """Looks at an account only if a name of it has changed, or has been another's."""
-        others = [one for one in self.model.accounts if one is not account and account.name in (one.name, *one.names)]
-        if not others and not account.names:
-            return
-        shown = self.server.cli("--json", "user", "show", account.name, check=False).stdout.decode()
-        for path in ("/users/{}/mailboxes", "/sieve/{}/scripts", "/vacation/{}"):
-            shown += self.host.send("GET", path.format(account.name))[1]
-        for owner in self.model.accounts:
-            for mark in owner.marks:
-                may = owner is account or mark.is_applied or (mark.is_of_address and owner.state != "removed")
-                self.compare("record", f"{mark.text} of account {owner.id} for {account.name}", mark.text in shown,
-                             owner is account and mark.is_sure, may)
 
     # ---- Credentials ----
 
@@ -110,7 +106,10 @@ class ProbedSite(Site):
         rights, subject = self.model.rights_of(account), f"the role of account {account.id}"
         for secret, may_be_valid in account.sessions.items():
             self.probe_rights(subject, rights if may_be_valid else None, secret, is_required=False)
-        if account.state != "removed" and (account.rights or account.sessions):
+        if account.factor:
+            self.compare("factor", f"the password of account {account.id} in the console", self.sign_in(account), False,
+                         self.model.user(account.name) not in (account, None))
+        elif account.state != "removed" and (account.rights or account.sessions):
             self.probe_rights(subject, rights, secret := self.sign_in(account), is_required=True)
             if secret and not any(account.sessions.values()):
                 account.sessions[secret] = True
@@ -118,7 +117,8 @@ class ProbedSite(Site):
     def probe_logins(self, account):
         model, logins = self.model, [(name, account.password) for name in dict.fromkeys([account.name, *account.names])]
         for name, secret in logins + [(account.name, secret) for secret in account.secrets]:
-            holders = [one for one in model.users() if model.is_active(one) and model.resolves_to(name, one) and one.accepts(secret)]
+            holders = [one for one in model.users() if model.is_active(one) and model.resolves_to(name, one) and one.accepts(secret)
+                       and not (one.factor and secret == one.password)]
             aliases = [(one.target, one.is_sure) for one in model.find(*MAPPINGS, source=name)]
             is_name = name == account.name or (account.names[name] and aliases == [(account.name, True)]
                                                and model.is_inside(name, account.name) and not model.is_suspended(name))
@@ -135,15 +135,21 @@ class ProbedSite(Site):
             is_listed = f"Other Users.{owner.name.replace('.', '_')}.INBOX" in listed
             must, may = self.model.access(("share", "deputy"), owner.name, account)
             self.compare("share", f"the access of {account.name} to {owner.name}", is_listed, must and self.has_inbox[owner], may)
-        names = (account.name, *account.names)
+        names = (account.name, *account.names, *(one.source for one in self.model.find("group", target=account.name)))
         senders = {one.source for one in self.model.edges if one.kind in ("send-as", "deputy") and one.target in names}
-        if senders := sorted(senders - {account.name}):
+        senders, groups = sorted(senders - {account.name}), sorted({one.source for one in self.model.find("poster", target=NOBODY)})
+        groups = [one for one in groups if self.model.is_inside(one, account.name)]
+        if senders or groups:
             with self.smtp("submission") as smtp:
                 smtp.login(account.name, account.password)
                 for sender in senders:
                     is_accepted = smtp.mail(sender)[0] == 250 and smtp.rcpt(STRANGER)[0] == 250
                     self.compare("sender", f"sending by {account.name} as {sender}", is_accepted,
                                  *self.model.access(("send-as", "deputy"), sender, account))
+                    smtp.rset()
+                for group in groups:
+                    is_accepted = smtp.mail(account.name)[0] == 250 and smtp.rcpt(group)[0] == 250
+                    self.compare("poster", f"posting by {account.name} to {group}", is_accepted, *self.model.posting(group, account))
                     smtp.rset()
 
     def probe_revoked(self):

@@ -9,9 +9,12 @@ import random
 import re
 import time
 
-from changes_model import ACCESS, ALL, MAPPINGS, RULES, Account, Mark, Rights, domain_of
+from changes_model import ACCESS, ALL, MAPPINGS, NOBODY, RULES, Account, Rights, domain_of
+from changes_records import RecordSteps
 from changes_site import ProbedSite
 
+from support.delegation import Client
+from support.lockdown import without_the_sweep
 from support.logins import OK
 from support.posthouse import BINARY
 from support.process import until
@@ -37,25 +40,33 @@ SEQUELS = {"admin_add": {"invite": 1}, "invite": {"admin_add": 2, "lockdown": 1,
            "domain_set": {"domain_set": 1, "restore": 1, "release": 1, "apply": 1}, "leave": {"apply": 1, "resume": 1},
            "user_remove": {"apply": 1, "restore": 1, "user_add": 1}, "hold": {"lift_hold": 1},
            "journal": {"journal": 2, "apply_elsewhere": 1}}
-# The commands that give a user a record of each further kind.
-MARKS = ("user set {user} --display-name {mark}", "user set {user} --oidc-subject {mark}", "quota set {user} --messages {mark}",
-         "vacation set {user} --subject {mark} --from 2099-01-01",
-         "sender block {mark}.example --user {user}", "retention set {user} 900 --mailbox {mark} --yes",
-         "forwarding allow {mark}.example --user {user}", "policy set {user} limit-per-day {mark}", "token create t{mark} --user {user}",
-         "mailbox create {user} {mark}", "sieve put {user} {mark}", "route add {subaddress} smtp:route.example:25",
-         "alias add {subaddress} /dev/null")
+# What is added to these two for the present release only, so that a seed keeps its steps on an earlier one.
+LATER_STEPS = {"rights": {"support": 2, "second_factor": 1}, "staff": {"review": 2, "legal_hold": 1, "shared_mailbox": 1},
+               "routes": {"poster": 1}}
+LATER_SEQUELS = {"lockdown": {"resume": 3, "review": 1, "restore": 1}, "resume": {"review": 2, "admin_add": 1},
+                 "domain_set": {"review": 2}, "user_remove": {"user_add": 2}, "support": {"lockdown": 2, "user_remove": 1, "domain_set": 1},
+                 "second_factor": {"lockdown": 2, "user_remove": 1}, "legal_hold": {"user_remove": 1, "user_rename": 1}}
 
 
-class Steps:
+def identifier(kind, name):
+    return f"group={name}" if kind == "share" and name.startswith("team@") else name
+
+
+def merged(first, second):
+    return {key: first.get(key, {}) | second.get(key, {}) for key in first | second}
+
+
+class Steps(RecordSteps):
     def __init__(self, site, seed, log):
         self.site, self.model, self.report, self.log = site, site.model, site.report, log
         self.random, self.numbers = random.Random(seed), itertools.count()
-        self.marking = random.Random(seed)
+        self.seed, self.marking, self.is_present = seed, random.Random(seed), site.server.binary == BINARY
         self.recent = []  # the users and domains of the latest steps
         self.backups, self.dumps, self.quarantined, self.held, self.moves = [], [], [], [], []
         self.has_scheduled, self.latest = False, None
         preferred = self.random.sample(list(THEMES), 2)
-        self.weights = {name: weight * (4 if theme in preferred else 1) for theme in THEMES for name, weight in THEMES[theme].items()}
+        themes, self.sequels = (merged(THEMES, LATER_STEPS), merged(SEQUELS, LATER_SEQUELS)) if self.is_present else (THEMES, SEQUELS)
+        self.weights = {name: weight * (4 if theme in preferred else 1) for theme in themes for name, weight in themes[theme].items()}
 
     def furnish(self):
         self.cli("domain set all --isolation on")
@@ -71,11 +82,11 @@ class Steps:
 
     def step(self, weights=None):
         while True:
-            drawn = weights or (SEQUELS[self.latest] if self.latest in SEQUELS and self.chance(0.6) else self.weights)
+            drawn = weights or (self.sequels[self.latest] if self.latest in self.sequels and self.chance(0.6) else self.weights)
             [name] = self.random.choices(list(drawn), list(drawn.values()))
             with contextlib.suppress(NoChoice):
                 getattr(self, name)()
-                self.model.end_with_targets()
+                self.model.settle()
                 self.admit_new_owners()
                 self.latest = name
                 return
@@ -90,6 +101,16 @@ class Steps:
         if result.returncode in (70, 74) or result.returncode < 0:
             self.report("error", line, self.log[-1])
         return json.loads(result.stdout or "{}") | {"code": result.returncode} if result.returncode in (0, *despite) else None
+
+    def sweeping(self, line, only_rights=False):
+        """Runs a command whose deletions only tidy up. In a run without the sweep, they are undone."""
+        if self.model.has_sweep:
+            return self.cli(line)
+        with without_the_sweep(self.site, only_rights):
+            answer = self.cli(line)
+        self.site.server.address.cache_clear()
+        self.site.host = Client(self.site.server, self.site.host.token)
+        return answer
 
     def request(self, caller, method, path, body=None):
         secret = self.site.sign_in(caller) if isinstance(caller, Account) else caller.secret
@@ -191,21 +212,18 @@ class Steps:
 
     # ---- Staff ----
 
-    def user_add(self, domain=None):
-        name, password = self.free_name(domain or self.domain()), self.password()
+    def user_add(self, domain=None, name=None):
+        name, password = name or self.free_name(domain or self.domain()), self.password()
         if self.cli(f"user add {name} --password-stdin", password):
             self.model.user_add(name, password)
             self.mark(self.model.user(name))
 
-    def mark(self, account):
-        for command in self.marking.sample(MARKS, 5):
-            text = f"7777{next(self.numbers):04}"
-            if self.cli(command.format(user=account.name, mark=text, subaddress=account.name.replace("@", f"+{text}@")), "keep;"):
-                account.marks.append(Mark(text, is_of_address="subaddress" in command))
-
     def shut_out(self, command, reason):
         account = self.user("active", "suspended", "closed")
-        if self.cli(command.format(account.name)):
+        answer = (self.cli if reason == "leave" else self.sweeping)(command.format(account.name))
+        if reason == "removal":
+            self.check_holds([account], answer)
+        if answer:
             self.model.shut_out(account, reason)
 
     def user_remove(self):
@@ -230,6 +248,12 @@ class Steps:
                 self.report("login", account.name, f"{account.name} is resumed with the password from before the lockdown")
             self.model.user_resume(account)
             self.held = [(key, owner) for key, owner in self.held if owner is not account]
+
+    def review(self):
+        account = self.pick(one for one in self.model.users() if one.lockdowns)
+        kind = ALL if self.chance(0.6) else self.random.choice(["forwards", "scripts", "shares", "deputy", "send-as", "sender"])
+        if self.cli(f"user review {account.name} --keep {kind}"):
+            self.model.review(account, kind)
 
     def passwd(self, account=None):
         account, password = account or self.user(), self.password()
@@ -272,8 +296,17 @@ class Steps:
         kind, owner = self.random.choice(ACCESS), self.user().name
         other = self.colleague(owner) if self.chance(0.9) else self.user().name
         commands = {"share": "mailbox grant {} INBOX {} lr", "deputy": "deputy add {} {} --send-as", "send-as": "send-as grant {} {}"}
-        if other != owner and self.cli(commands[kind].format(owner, other)):
+        groups = [one.source for one in self.model.find("group") if one.is_sure and self.model.is_inside(owner, one.source)]
+        if self.is_present and groups and kind != "deputy" and self.chance(0.4):
+            other = self.pick(groups)
+        if other != owner and self.cli(commands[kind].format(owner, identifier(kind, other))):
             self.model.add(kind, owner, other)
+
+    def poster(self):
+        group = self.pick(one.source for one in self.model.find("group") if one.is_sure)
+        if self.cli(f"poster add {group} {(user := self.colleague(group))}"):
+            self.model.add("poster", group, user)
+            self.model.add("poster", group, NOBODY)
 
     def set_rule(self, name, key, value, is_of_site):
         if is_of_site:
@@ -295,10 +328,11 @@ class Steps:
         self.set_rule(self.domain() if self.chance(0.7) else self.user().name, "outside-forwarding", "deny", self.chance(0.5))
 
     def unlink(self):
-        edge = self.pick(self.model.find())
+        edge = self.pick(one for one in self.model.find() if one.kind != "poster")
         commands = {"share": "mailbox revoke {1} INBOX {2}", "deputy": "deputy remove {1} {2}", "send-as": "send-as revoke {1} {2}",
                     "redirect": "sieve deactivate {1}", **dict.fromkeys(RULES, "policy unset {1} {0}")}
-        if self.cli(commands.get(edge.kind, "alias remove {1} {2} --type {0}").format(edge.kind, edge.source, edge.target)):
+        command = commands.get(edge.kind, "alias remove {1} {2} --type {0}")
+        if self.cli(command.format(edge.kind, edge.source, identifier(edge.kind, edge.target))):
             target = None if edge.kind in (*RULES, "redirect") else edge.target
             self.model.end(self.model.find(edge.kind, source=edge.source, target=target), "command")
             if edge.kind == "redirect":
@@ -323,23 +357,26 @@ class Steps:
 
     def domain_remove(self):
         name = self.pick(self.model.domains if len(self.model.domains) > 2 else [])
-        if self.cli(f"domain remove {name} --with-users --yes --force"):
+        answer = self.sweeping(f"domain remove {name} --with-users --yes --force", only_rights=True)
+        self.check_holds(self.model.users(name), answer)
+        if answer:
             self.model.domain_remove(name)
 
     def domain_set(self):
-        model, is_forced, has_option = self.model, self.chance(0.75), self.site.server.binary == BINARY
+        model, is_forced, has_option = self.model, self.chance(0.75), self.is_present
         is_same_owner = not has_option or self.chance(0.6)
         if self.moves and self.moves[-1][0] in model.domains and self.moves[-1][1] not in model.domains and self.chance(0.4):
             name, customer = self.moves.pop()  # undoes the latest change
         else:
             name = self.pick(model.domains)
             customer = self.pick(one for one in (None, "acme", "bank") if one != model.domains[name].customer)
-        former, links = model.domains[name].customer, [one for one in model.crossing(name) if one.is_sure]
+        former, links = model.domains[name].customer, [one for one in model.crossing(name) if one.is_sure and not one.held_by]
         stays = not former or (len(model.peers(name)) == 1 and (is_same_owner or former not in model.named_customers))
         widens = stays and any(one.customer == customer for one in model.domains.values() if customer) and any(
             name in one.named for one in model.all_rights())
         options = " --force" * is_forced + " --same-owner" * (is_same_owner and has_option)
-        answer = self.cli(f"domain set {name} --customer {customer or 'none'}{options}")
+        line = f"domain set {name} --customer {customer or 'none'}{options}"
+        answer = self.sweeping(line, only_rights=True) if former in model.named_customers and not is_same_owner else self.cli(line)
         is_change = former != customer
         self.site.compare("change", self.log[-1], answer, is_forced, is_forced or not (is_change and (links or widens)))
         if answer and is_change:
@@ -399,14 +436,14 @@ class Steps:
             self.report("queue-lost", holder, f"{holder} does not get {tag}, which was queued for {address}")
 
     def hold(self):
-        account = self.pick(filter(self.model.is_active, self.model.users()))
+        account = self.pick(filter(self.logs_in, self.model.users()))
         before = set(self.site.queued("deferred"))
         self.site.submit(account.name, SLOW, "to be held", account.password)
         [key] = until(lambda: set(self.site.queued("deferred")) - before)
         self.log.append(f"{account.name} has submitted {key}")
         if self.chance(0.5):
             self.held += [(key, None)] if self.cli(f"queue hold {key}") else []
-        elif self.cli(f"user lockdown {account.name}"):
+        elif self.sweeping(f"user lockdown {account.name}"):
             self.model.shut_out(account, "lockdown")
             self.held.append((key, account))
 
@@ -422,7 +459,7 @@ class Steps:
         """Schedules a message in another user's name, and takes a second step before it is due. The wait allows only one in a run."""
         model, tag = self.model, next(self.site.tags)
         edge = self.pick(one for one in model.find("send-as", "deputy") if not self.has_scheduled and one.is_sure
-                         and (user := model.user(one.target)) and model.is_active(user) and model.access([one.kind], one.source, user)[0])
+                         and (user := model.user(one.target)) and self.logs_in(user) and model.access([one.kind], one.source, user)[0])
         account, sender, self.has_scheduled = model.user(edge.target), edge.source, True
         answer = self.site.send_by_jmap(account.name, sender, [HOME], letter(tag, sender), account.password, HOLDFOR="2")
         self.log.append(f"{account.name} schedules {tag} as {sender} -> {answer.get('sendAt', answer)}")
@@ -486,7 +523,8 @@ class Steps:
         self.log += [f"    line {one.get('line')}: {one['message']}" for one in answer.get("warnings", []) + answer.get("errors", [])]
         for change in answer.get("changes", []):
             self.log.append(f"    line {change['line']}: {change['command']}")
-            if marks := [mark for one in self.model.accounts for mark in one.marks if mark.text in change["command"]]:
+            self.record_flags(change)
+            if marks := [mark for mark in self.model.marks() if mark.text in change["command"]]:
                 marks[0].is_applied = True
                 self.model.doubt_marks()  # it may have replaced another
                 continue
@@ -495,7 +533,8 @@ class Steps:
             has_left = reason == "leave" and any(now and now.state == "closed" for _, now in pairs)
             are_same = [now and now.id == then.id for then, now in pairs if then]
             is_restored = kind == "link" and are_same and all(are_same)
-            is_barred = has_left or reason == "customer" or (reason == "removal" and not is_restored)
+            is_stolen = reason == "lockdown" and change["arguments"].get("type") == "forward"
+            is_barred = has_left or is_stolen or reason == "customer" or (reason == "removal" and not is_restored)
             is_named = kind == "domain" and any(one["message"].startswith(change["arguments"]["domain"]) for one in answer["warnings"])
             if is_barred or (reason not in ("", "replacement") and change["line"] not in warned and not is_named):
                 text = f"`{change['command']}` undoes a {reason}" + " in silence" * (not is_barred)
@@ -515,6 +554,7 @@ class Steps:
                 return "domain", reason
             case "user add":
                 model.user_add(name, dumped.user(name).password)
+                model.user(name).factor = dumped.user(name).factor and dumped.user(name).factor.lost()
                 return "user", reason
             case "domain suspend":
                 model.domains[name].is_suspended = True
@@ -522,15 +562,19 @@ class Steps:
                 model.user_suspend(model.user(name))
             case "user leave":
                 model.shut_out(model.user(name), "leave")
-            case "alias add" | "send-as grant" | "deputy add" | "policy set":
+            case "alias add" | "send-as grant" | "deputy add" | "policy set" | "poster add":
                 fields = {"alias add": "type address target", "send-as grant": "- address user", "deputy add": "- user deputy",
-                          "policy set": "key name value"}[operation].split()
+                          "policy set": "key name value", "poster add": "- group who"}[operation].split()
                 key = tuple(arguments.get(field, operation.split()[0]) for field in fields)
                 earlier = [one for one in model.edges if (one.kind, one.source, one.target) == key]
                 authors = [one.author for one in dumped.find(key[0], source=key[1], target=key[2])]
                 model.add(*key, author=(authors or ["site"])[0], is_sure=len(authors) == 1 and bool(key[0] in RULES or key[2] == HOME
                                                                                                     or model.user(key[2])))
-                return "link", earlier[-1].ended if earlier and earlier[-1].is_sure else ""
+                if key[0] == "poster":
+                    model.add("poster", key[1], NOBODY)
+                if not earlier or not earlier[-1].is_sure:
+                    return "link", ""
+                return "link", earlier[-1].ended or min(earlier[-1].held_by.values(), default="")
         return "", ""
 
     def apply_elsewhere(self):

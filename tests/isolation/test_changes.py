@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Access ends with its reason, and customers stay apart when things change hands. changes_checker.py explains the check."""
 
+import re
+
 import pytest
 from changes_checker import STEPS, Run, cassandra
+from changes_records import CLIENT_MARKS, LEFT_OUT, MARKS, PROBED
+from changes_steps import Steps
 
 from support.checkers import verdict
+from support.posthouse import ROOT
 from support.releases import FOURTH, release_binary
 
 FAULTS_OF_FOURTH = {
@@ -24,6 +29,17 @@ def check(seed, node=None, steps=STEPS):
     options = f"--steps {steps}" + " --cassandra" * bool(node)
     with verdict():
         assert run.violations == [], f"replay it with tests/isolation/changes_checker.py {options} --verbose {seed}"
+
+
+def test_every_kind_of_record_is_checked_or_left_out_for_a_reason():
+    table = (ROOT / "src/account/records.def").read_text()
+    kinds = re.findall(r'^(?:RECORD|STATE|RULE)\([^"]*"([\w-]+)", (\w+),', table, re.MULTILINE)
+    assert len(kinds) == len(re.findall(r"^[A-Z]+\(", table, re.MULTILINE))
+    assert all(hasattr(Steps, step) for step in PROBED)
+    checked = {*dict(MARKS), *CLIENT_MARKS, *" ".join(PROBED.values()).split()}
+    left_out = {*" ".join(LEFT_OUT.values()).split(), *(name for name, owner in kinds if owner == "SITE")}
+    assert not checked & left_out
+    assert checked | left_out == {name for name, _ in kinds}, "teach changes_records.py the kind, or add it to LEFT_OUT there"
 
 
 @pytest.mark.parametrize("seed", [2, 3])
