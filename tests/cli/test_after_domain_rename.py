@@ -214,7 +214,8 @@ def test_a_rename_completes_the_copies_of_an_earlier_release(site):
     rights = site.json("mailbox", "rights", cy, "INBOX")
     site.server.stop()
     with store_of(site) as store, store:
-        store.execute("INSERT INTO annotation SELECT mailboxid, ?, ? FROM annotation WHERE key LIKE 'C/%' LIMIT 1", [f"D/@{OLD}", NEW])
+        store.execute("INSERT INTO annotation (mailboxId, key, value) SELECT mailboxId, ?, ? FROM annotation WHERE key GLOB 'C/*' LIMIT 1",
+                      [f"D/@{OLD}", NEW])
     site.server.start()
     site.run("domain", "rename", OLD, NEW)
     assert site.json("mailbox", "rights", cy, "INBOX") == rights
