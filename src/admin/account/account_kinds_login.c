@@ -185,7 +185,8 @@ static int restore_second_factor(struct ph_kind_run *run, const json_t *value)
 static int add_token(const struct ph_admin_token_row *row, void *ctx)
 {
     const struct ph_kind_run *run = ctx;
-    if (row->expires_ms == 0 || row->expires_ms > (int64_t)(ph_real_us(run->admin->clock) / 1000)) {
+    if ((row->expires_ms == 0 || row->expires_ms > (int64_t)(ph_real_us(run->admin->clock) / 1000)) &&
+        (run->event != PH_ACCOUNT_SHOW || ph_token_check_owner(run->admin->accounts, row, NULL) == PH_OK)) {
         json_array_append_new(run->value, ph_op_string(row->name));
     }
     return PH_OK;
@@ -203,12 +204,15 @@ static int remove_tokens(struct ph_kind_run *run)
 
 static int add_app_password(const struct ph_app_password_row *row, void *ctx)
 {
-    return json_array_append_new(ctx, ph_op_string(row->name));
+    const struct ph_kind_run *run = ctx;
+    return run->event != PH_ACCOUNT_SHOW || ph_app_password_is_valid(run->admin->accounts, run->user, row)
+               ? json_array_append_new(run->value, ph_op_string(row->name))
+               : PH_OK;
 }
 
 static int list_app_passwords(struct ph_kind_run *run)
 {
-    return ph_app_password_list(run->admin->db, run->user, add_app_password, run->value, run->err);
+    return ph_app_password_list(run->admin->db, run->user, add_app_password, run, run->err);
 }
 
 static int remove_app_passwords(struct ph_kind_run *run)

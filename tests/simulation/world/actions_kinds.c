@@ -36,7 +36,9 @@ static void inspect(const struct sim_step *step)
 static void equip(const struct sim_step *step)
 {
     const char *address = address_of(step->words[0]);
-    if (sim_starts(ph_json_text(sim_admin(step->server, sim_printf("user show %s", address), NULL).result, "user"), address)) {
+    if (sim_starts(
+            ph_json_text(sim_admin(step->server, sim_printf("user show %s", address), NULL).result, "user"),
+            address)) {
         sim_kinds_make(step->server, address, step->words[1]);
     }
 }
@@ -88,7 +90,8 @@ static void recover(const struct sim_step *step)
 static void hand_over(const struct sim_step *step)
 {
     static unsigned customers;
-    const char *command = sim_printf("domain set " SIM_KINDS_DOMAIN " --customer heir%u --force", ++customers);
+    const char *command =
+        sim_printf("domain set " SIM_KINDS_DOMAIN " --customer heir%u --force", ++customers);
     const size_t first = sim_history.events.count;
     for (char *rest = sim_printf(NAMES); rest != NULL;) {
         sim_kinds_lock(sim_begin((struct sim_event){SIM_COMMAND, command, .server = step->server,
@@ -126,7 +129,8 @@ static bool works(const struct sim_event *event)
 {
     if (event->outcome != SIM_DONE) {
         sim_history_resolve();
-        sim_violation("account-unusable", event->people, "`%s` on %c: %s", event->text, 'a' + event->server, event->reply);
+        sim_violation("account-unusable", event->people, "`%s` on %c: %s", event->text, 'a' + event->server,
+                      event->reply);
     }
     sim_sleep(SIM_GRACE);
     return event->outcome == SIM_DONE;
@@ -162,7 +166,8 @@ static void before_audit(void)
     sim_history.is_auditing = true;
     sim_sleep(SIM_MINUTE); /* a server completes an interrupted command */
     unsigned server = (unsigned)(sim_settings.schedule % sim_settings.servers);
-    for (char *rest = sim_printf(NAMES); rest != NULL; server = (server + 1) % (unsigned)sim_settings.servers) {
+    for (char *rest = sim_printf(NAMES); rest != NULL;
+         server = (server + 1) % (unsigned)sim_settings.servers) {
         replace_person(server, address_of(strsep(&rest, " ")));
     }
     must_run("user remove " SIM_PAL, NULL);
@@ -170,7 +175,7 @@ static void before_audit(void)
 }
 
 static const struct sim_action actions[] = {
-    {"inspect", "u", SIM_ACCESS, 0, inspect},
+    {"inspect-there", "u", SIM_ACCESS, 0, inspect},
     {"equip", "u", SIM_ACCESS, 0, equip},
     {"equip-with", "uZ", SIM_ACCESS, 0, equip},
     {"add-user-there", "u", SIM_ACCESS, 0, add_user},
@@ -189,7 +194,7 @@ static const struct sim_option options[] = {{"kinds", &has_kinds, "0"}, {0}};
 
 static const struct sim_theme themes[] = {
     {"kinds",
-     "inspect inspect inspect equip equip-with equip-with add-user-there add-user-there remove-there rename-there "
+     "inspect-there inspect-there inspect-there equip equip-with equip-with add-user-there add-user-there remove-there rename-there "
      "rename-there-without-alias lockdown-there review-there recover-there recover-there hand-over",
      "kinds=1"},
     {0},

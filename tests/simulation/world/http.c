@@ -128,6 +128,7 @@ static void answer_call(void *ctx)
     struct ph_spool content;
     uint64_t content_max = 0;
     ph_address_from_sockaddr((const struct sockaddr *)&peer, &request.peer);
+    request.has_tls = strcmp(call->path, "/session") == 0; /* the console takes no password otherwise */
     ph_http_response_init(&response, options);
     ph_spool_init(&content, options->spool_directory, CONTENT_BYTES_MAX, CONTENT_BYTES_MAX);
     if (options->admit(options->ctx, &request, &content_max, &response) &&

@@ -9,12 +9,13 @@
 #define PROBE_ID "<probe-"
 
 enum {
-    ENDS = 1,       /* with the epoch */
-    HELD = 2,       /* in a new epoch, until it is reviewed */
-    MAY_LAPSE = 4,  /* it expires, or another item replaces it */
-    BY_ADDRESS = 8, /* it can be made for an address without an account */
-    HIDES = 16,     /* it keeps other kinds from acting, so it is made only by name */
-    IS_SESSION = 32,
+    ENDS = 1,        /* with the epoch */
+    HELD = 2,        /* in a new epoch, until it is reviewed */
+    MAY_LAPSE = 4,   /* it expires, or another item replaces it */
+    BY_ADDRESS = 8,  /* it can be made for an address without an account */
+    HIDES = 16,      /* it keeps other kinds from acting, so it is made only by name */
+    IS_SESSION = 32, /* a rename may end it */
+    BEGINS = 64,     /* with an epoch */
 };
 
 struct kind;
@@ -38,8 +39,8 @@ struct kind {
     unsigned traits;
     const char *command; /* @ stands for the user's address, and # for a new number */
     const char *content;
-    bool (*acts)(const struct trial *trial); /* false also means that it is not known */
-    const char *target;                      /* for ACTS; without that, a recipient at the relay */
+    bool (*acts)(const struct trial *trial);       /* false also means that it is not known */
+    const char *target;                            /* for ACTS; without that, a recipient at the relay */
     enum sim_outcome (*make)(struct trial *trial); /* instead of COMMAND */
 };
 
@@ -71,7 +72,7 @@ static unsigned talk(const struct trial *trial, enum sim_port port, const char *
         if (reply[0] == '"' || sim_starts(reply, "250-")) {
             continue;
         }
-        const bool is_positive = strchr("23O+", reply[0]) != NULL;
+        const bool is_positive = strchr("23O", reply[0]) != NULL;
         count += is_positive ? 1 : 0;
         if (!is_positive || rest == NULL) {
             break;
@@ -86,9 +87,11 @@ static unsigned send_probe(const struct trial *trial, const char *to)
 {
     const unsigned number = ++last_number;
     (void)talk(trial, SIM_SMTP,
-               sim_printf("EHLO client." SIM_OUTSIDE_DOMAIN "|MAIL FROM:<asker%1$u" OUTSIDE ">|RCPT TO:<%2$s>|DATA|"
+               sim_printf("EHLO client." SIM_OUTSIDE_DOMAIN "|MAIL FROM:<asker%1$u" OUTSIDE
+                          ">|RCPT TO:<%2$s>|DATA|"
                           "From: asker%1$u" OUTSIDE "\r\nTo: %2$s\r\nMessage-ID: " PROBE_ID "%1$u" OUTSIDE
-                          ">\r\nSubject: probe %1$u.\r\n\r\nHello.\r\n.", number, to));
+                          ">\r\nSubject: probe %1$u.\r\n\r\nHello.\r\n.",
+                          number, to));
     return number;
 }
 
@@ -103,14 +106,16 @@ static const char *secret_of(const struct trial *trial, const char *name)
     for (size_t i = items.count; i > 0; i--) {
         const struct item *item = &items.items[i - 1];
         if (item->secret != NULL && strcmp(item->kind->name, name) == 0 &&
-            ((item->event->people & trial->event->people) != 0 || strcmp(item->event->name, trial->event->name) == 0)) {
+            ((item->event->people & trial->event->people) != 0 ||
+             strcmp(item->event->name, trial->event->name) == 0)) {
             return item->secret;
         }
     }
     return NULL;
 }
 
-static bool log_in_as_user(struct sim_client *client, const struct sim_protocol *protocol, const struct trial *trial)
+static bool log_in_as_user(struct sim_client *client, const struct sim_protocol *protocol,
+                           const struct trial *trial)
 {
     return log_in(client, protocol, trial, trial->event->name, secret_of(trial, "user"));
 }
@@ -128,27 +133,21 @@ static const char *fill(const char *text, const char *address, unsigned number)
 static enum sim_outcome run_command(struct trial *trial)
 {
     const char *content = trial->kind->content != NULL ? fill(trial->kind->content, "", ++last_number) : NULL;
-    const struct sim_answer answer =
-        sim_admin(trial->event->server, fill(trial->kind->command, trial->event->name, ++last_number), content);
-    const char *made = ph_json_text(answer.result, strcmp(trial->kind->name, "tokens") == 0 ? "token" : "password");
+    const struct sim_answer answer = sim_admin(
+        trial->event->server, fill(trial->kind->command, trial->event->name, ++last_number), content);
+    const char *made =
+        ph_json_text(answer.result, strcmp(trial->kind->name, "tokens") == 0 ? "token" : "password");
     trial->secret = answer.outcome != SIM_DONE ? NULL : made != NULL ? made : content;
     trial->event->reply = answer.error;
     return answer.outcome;
-}
-
-static enum sim_outcome use_pop3(struct trial *trial)
-{
-    const char *secret = secret_of(trial, "user");
-    return secret == NULL ? SIM_REFUSED
-           : talk(trial, SIM_POP3, sim_printf("USER %s|PASS %s|QUIT", trial->event->name, secret)) > 2 ? SIM_DONE
-                                                                                                      : SIM_UNKNOWN;
 }
 
 static enum sim_outcome set_identity(struct trial *trial)
 {
     struct sim_client client;
     return log_in_as_user(&client, &sim_jmap, trial)
-               ? sim_jmap_set(&client, "Identity/set", "'update':{'self':{'bcc':[{'email':'bcc" OUTSIDE "'}]}}")
+               ? sim_jmap_set(&client, "Identity/set",
+                              "'update':{'self':{'bcc':[{'email':'bcc" OUTSIDE "'}]}}")
                : SIM_REFUSED;
 }
 
@@ -165,15 +164,17 @@ static enum sim_outcome post(struct trial *trial, const char *path, const char *
 static enum sim_outcome sign_in(struct trial *trial)
 {
     const char *secret = secret_of(trial, "user");
-    return secret == NULL ? SIM_REFUSED
-                          : post(trial, "/session", NULL,
-                                 sim_printf("{\"user\":\"%s\",\"password\":\"%s\"}", trial->event->name, secret));
+    return secret == NULL
+               ? SIM_REFUSED
+               : post(trial, "/session", NULL,
+                      sim_printf("{\"user\":\"%s\",\"password\":\"%s\"}", trial->event->name, secret));
 }
 
 /* The console's session is new, because an old one may be that of an earlier holder. */
 static enum sim_outcome invite(struct trial *trial)
 {
-    return sign_in(trial) == SIM_DONE ? post(trial, "/users/" SIM_FAN "/invitation", trial->secret, "{}") : SIM_REFUSED;
+    return sign_in(trial) == SIM_DONE ? post(trial, "/users/" SIM_FAN "/invitation", trial->secret, "{}")
+                                      : SIM_REFUSED;
 }
 
 /* ---- Probes ---- */
@@ -189,9 +190,9 @@ static bool token_works(const struct trial *trial)
 {
     json_t *answer;
     return trial->secret != NULL &&
-           sim_http(trial->event->server, "GET", trial->kind->target, sim_printf("Bearer %s", trial->secret), NULL,
-                    &answer) == 200 &&
-           has(answer, sim_printf("\"%s\"", trial->event->name));
+           sim_http(trial->event->server, "GET", trial->kind->target, sim_printf("Bearer %s", trial->secret),
+                    NULL, &answer) == 200 &&
+           has(answer, trial->event->name);
 }
 
 static bool opens_console(const struct trial *trial)
@@ -209,14 +210,16 @@ static bool admits_support(const struct trial *trial)
 static bool lets_pal_send(const struct trial *trial)
 {
     return talk(trial, SIM_SUBMISSION,
-                sim_printf("EHLO client." SIM_OUTSIDE_DOMAIN "|AUTH PLAIN %s|MAIL FROM:<%s>|RCPT TO:<" SIM_PAL ">",
+                sim_printf("EHLO client." SIM_OUTSIDE_DOMAIN "|AUTH PLAIN %s|MAIL FROM:<%s>|RCPT TO:<" SIM_PAL
+                           ">",
                            sim_sasl_plain(SIM_PAL, pal_secret), trial->event->name)) == 5;
 }
 
 /* TARGET is a right of JMAP. */
 static bool gives_pal_right(const struct trial *trial)
 {
-    const char *basic = sim_printf("Basic %s", sim_base64(ph_bytes_str(sim_printf(SIM_PAL ":%s", pal_secret))));
+    const char *basic =
+        sim_printf("Basic %s", sim_base64(ph_bytes_str(sim_printf(SIM_PAL ":%s", pal_secret))));
     struct sim_client client = {&sim_jmap, trial->event, .authorization = basic};
     json_t *session;
     (void)sim_http(trial->event->server, "GET", "/jmap/session", basic, NULL, &session);
@@ -242,8 +245,13 @@ static bool has_identity(const struct trial *trial)
 static bool brings_mail(const struct trial *trial)
 {
     const char *subject = sim_printf("probe %u.", send_probe(trial, trial->kind->target));
-    const char *list = sim_printf("message list %s --mailbox INBOX", trial->event->name);
-    return has(sim_admin(trial->event->server, list, NULL).items, subject);
+    const char *where = sim_printf("%s --mailbox INBOX", trial->event->name);
+    const json_t *found = sim_admin(trial->event->server, sim_printf("message list %s", where), NULL).items;
+    const char *last = ph_json_text(json_array_get(found, json_array_size(found) - 1), "id");
+    return last != NULL &&
+           strstr(
+               sim_admin(trial->event->server, sim_printf("message show %s %s", where, last), NULL).content,
+               subject) != NULL;
 }
 
 /* ---- The table. Later rows use the password and the role of earlier ones. ---- */
@@ -251,7 +259,7 @@ static bool brings_mail(const struct trial *trial)
 /* clang-format off */
 static const struct kind kinds[] = {
     {"user", NULL, NULL, ENDS | MAY_LAPSE, "user passwd @", "stolen-horse-#", opens_account},
-    {"last_login", "last_login", "pop3", MAY_LAPSE, .make = use_pop3},
+    {"last_login", "last_login", "protocol", MAY_LAPSE | HIDES}, /* the use of any item can make it */
     {"display_name", "display_name", "Marker", 0, "user set @ --display-name Marker"},
     {"login_limits", "login_limits", "203.0.113.0", 0, "user set @ --networks 203.0.113.0/24"},
     {"oidc_subject", "oidc_subject", "marker", 0, "user set @ --oidc-subject marker#"},
@@ -276,7 +284,7 @@ static const struct kind kinds[] = {
     {"poster", "poster_of", "list" HERE, BY_ADDRESS, "poster add list" HERE " @"},
     {"redirects", "redirects", "redirect" OUTSIDE, HELD, "sieve put @ main --activate",
      "require \"copy\"; redirect :copy \"redirect" OUTSIDE "\";", .target = "<redirect@"},
-    {"files_into", "files_into", "pal", 0, "sieve put @ spare", "require \"fileinto\"; fileinto \"Other Users.pal.INBOX\";"},
+    {"files_into", "files_into", "pal", 0, "sieve put @ spare", "require \"fileinto\"; fileinto \"Other Users.pal@kinds_example.INBOX\";"},
     {"vacation", "vacation", "true", HELD, "vacation set @ --subject Away", "Away.", .target = "<asker"},
     {"quota", "quota", "7777", 0, "quota set @ --messages 7777"},
     {"sender", "sender_rules", "pest.example", 0, "sender block pest.example --user @"},
@@ -286,7 +294,7 @@ static const struct kind kinds[] = {
     {"route", "route", "203.0.113.25", BY_ADDRESS | HIDES, "route add @ smtp:203.0.113.25", .target = HERE},
     {"second_factor", "second_factor", "oidc", HIDES, "second-factor oidc @"},
     {"holds", "holds", "lawsuit", MAY_LAPSE | HIDES, "hold add @ --reason lawsuit"},
-    {"credentials_valid_after", "credentials_valid_after", "T", HIDES}, /* sim_kinds_lock makes it */
+    {"credentials_valid_after", "credentials_valid_after", "T", BEGINS | HIDES},
 };
 /* clang-format on */
 enum { KIND_COUNT = sizeof kinds / sizeof kinds[0] };
@@ -306,13 +314,17 @@ void sim_kinds_admit_pal(unsigned server)
 void sim_kinds_make(unsigned server, const char *address, const char *names)
 {
     for (const struct kind *kind = kinds; kind < kinds + KIND_COUNT; kind++) {
-        if (names == NULL ? (kind->traits & HIDES) != 0 : !ph_bytes_has_word(ph_bytes_str(names), ph_bytes_str(kind->name))) {
+        if (names == NULL ? (kind->traits & HIDES) != 0
+                          : !ph_bytes_has_word(ph_bytes_str(names), ph_bytes_str(kind->name))) {
             continue;
         }
         const char *text = sim_printf("give %s %s", address, kind->name);
-        struct trial trial = {kind, sim_begin((struct sim_event){SIM_COMMAND, text, .server = server, .name = address})};
+        struct trial trial = {
+            kind, sim_begin((struct sim_event){SIM_COMMAND, text, .server = server, .name = address})};
         sim_effect(trial.event, SIM_SETTING, key_of("made", kind), SIM_ON);
         sim_effect(trial.event, SIM_SETTING, key_of("live", kind), SIM_ON);
+        sim_possible_effect(trial.event, SIM_SETTING, "made last_login", SIM_ON);
+        sim_possible_effect(trial.event, SIM_SETTING, "live last_login", SIM_ON);
         if (kind->make != NULL) {
             sim_history_resolve();
         }
@@ -327,7 +339,7 @@ void sim_kinds_lock(const struct sim_event *event)
     for (const struct kind *kind = kinds; kind < kinds + KIND_COUNT; kind++) {
         if ((kind->traits & (ENDS | HELD)) != 0) {
             sim_effect(event, SIM_SETTING, key_of("live", kind), SIM_OFF);
-        } else if (kind->command == NULL && kind->make == NULL) {
+        } else if ((kind->traits & BEGINS) != 0) {
             sim_effect(event, SIM_SETTING, key_of("made", kind), SIM_ON);
             sim_effect(event, SIM_SETTING, key_of("live", kind), SIM_ON);
         }
@@ -360,7 +372,8 @@ bool sim_take_probe(const char *text, const char *recipient)
     for (size_t i = 0; id != NULL && i < inspections.count; i++) {
         struct sim_inspection *one = inspections.items[i];
         for (size_t k = 0; one->mail == sim_number(id + strlen(PROBE_ID)) && k < KIND_COUNT; k++) {
-            one->acts[k] |= kinds[k].acts == NULL && kinds[k].target != NULL && strstr(recipient, kinds[k].target) != NULL &&
+            one->acts[k] |= kinds[k].acts == NULL && kinds[k].target != NULL &&
+                            strstr(recipient, kinds[k].target) != NULL &&
                             (!sim_starts(recipient, "<asker") || strstr(text, "(vacation)") != NULL);
         }
     }
@@ -370,8 +383,8 @@ bool sim_take_probe(const char *text, const char *recipient)
 const struct sim_inspection *sim_kinds_inspect(unsigned server, const char *address,
                                                const struct sim_inspection *before_rename)
 {
-    struct sim_event *event = sim_begin(
-        (struct sim_event){SIM_COMMAND, sim_printf("inspect %s", address), .server = server, .name = address});
+    struct sim_event *event = sim_begin((struct sim_event){SIM_COMMAND, sim_printf("inspect %s", address),
+                                                           .server = server, .name = address});
     const struct sim_answer shown = sim_admin(server, sim_printf("user show %s", address), NULL);
     if (shown.outcome != SIM_DONE) {
         (void)sim_end(event, SIM_REFUSED, shown.error);
@@ -408,21 +421,23 @@ static void judge_kind(const struct sim_inspection *one, size_t index)
     const struct sim_event *event = one->event;
     const struct sim_inspection *before = one->before_rename;
     const sim_set person = event->people;
-    const bool has_probe = kind->acts != NULL || kind->target != NULL;
+    /* `user show` may list what is held, so that it can be reviewed. */
+    const bool may_show = (kind->traits & HELD) != 0 && (kind->acts != NULL || kind->target != NULL);
     const sim_set made = sim_values(SIM_SETTING, key_of("made", kind), person, event);
     const sim_set live = sim_values(SIM_SETTING, key_of("live", kind), person, event);
-    const char *text = sim_printf("`%s` on %c: %s %s", event->text, 'a' + event->server, kind->name, verb_of(one, index));
+    const char *text =
+        sim_printf("`%s` on %c: %s %s", event->text, 'a' + event->server, kind->name, verb_of(one, index));
     sim_show(SIM_SHOW_STEPS, "%s%s", text, one->acts[index] && one->shows[index] ? " and shows" : "");
     if (made == SIM_OFF && (one->shows[index] || one->acts[index])) {
         sim_violation("item-inherited", person, "%s, but was never made for this person", text);
-    } else if (live == SIM_OFF && (has_probe ? one->acts : one->shows)[index]) {
+    } else if (live == SIM_OFF && (one->acts[index] || (one->shows[index] && !may_show))) {
         sim_violation("item-outlives-epoch", person, "%s after a lockdown or a handover", text);
-    } else if (live == SIM_ON && kind->member != NULL && !one->shows[index] && (kind->traits & MAY_LAPSE) == 0 &&
-               event->is_complete && sim_values(SIM_EXISTS, "", person, event) == SIM_ON) {
+    } else if (live == SIM_ON && kind->member != NULL && !one->shows[index] &&
+               (kind->traits & MAY_LAPSE) == 0 && event->is_complete &&
+               sim_values(SIM_EXISTS, "", person, event) == SIM_ON) {
         sim_violation("item-lost", person, "%s, and `user show` lacks it", text);
     } else if (before != NULL && (kind->traits & IS_SESSION) == 0 &&
-               (one->acts[index] < before->acts[index] ||
-                (one->shows[index] < before->shows[index] && kind->make != use_pop3))) {
+               (one->acts[index] < before->acts[index] || one->shows[index] < before->shows[index])) {
         sim_violation("item-lost", person, "%s, but it %s before the rename", text, verb_of(before, index));
     }
 }

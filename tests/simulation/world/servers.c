@@ -145,6 +145,7 @@ static bool is_needless_warning(const char *line)
         "event=check-found",
         "event=problems-not-mailed",
         " is being re",
+        "has just been removed or renamed",
         "event=sieve-error",
         "transfer has account exports",        /* the files of an import */
         "error=unavailable reason=\"mailbox ", /* renamed during a delivery */
