@@ -7,7 +7,7 @@ import imaplib
 import pytest
 
 from support.jmap import Jmap
-from support.lockdown import lock_down_without_the_sweep, states
+from support.lockdown import lock_down_without_the_sweep, without_the_sweep, states
 from support.mail_path import OK, receive
 from support.managesieve import ManageSieve, literal
 from support.process import until
@@ -294,6 +294,20 @@ def test_an_identity_loses_its_addresses(site, lock_down):
     assert held(site) == ([("identities", f"bcc {THIEF}, replyTo {THIEF}")] if lock_down is unswept else [])
     call("Identity/set", update={"self": {"bcc": [{"email": BOB}]}})
     assert identity() == ("Ann", [{"email": BOB}], None) and held(site) == []
+
+
+def test_a_restore_revives_nothing_that_the_removal_of_a_renamed_user_has_left(site):
+    renamed = f"anna@{DOMAIN}"
+    site.run("policy", "set", "all", "limit-per-day", "1000")
+    site.run("backup", site.backups / "before")
+    site.run("user", "rename", ANN, renamed)
+    phone = site.app_password(renamed)
+    site.server.alias_add(renamed, THIEF, "forward")
+    with without_the_sweep(site):
+        site.server.user_remove(renamed)
+    site.run("restore", site.backups / "before", "--user", ANN)
+    assert site.login(ANN) != site.login(ANN, phone)
+    assert site.receive(ANN) == 250 and site.inbox(ANN) == ["hello"]
 
 
 def test_a_restore_approves_nothing(site):

@@ -362,6 +362,7 @@ class Model:
         account.secrets = dict.fromkeys([*account.secrets, account.password], False)
         account.password, account.needs_password = password, False
         self.end(account.acting("tokens"), "command")
+        self.doubt(account.acting("push"))  # it ends with the credential that made it, but not at once
         self.end_sessions(account)
 
     def invite(self, secret, account, maker):
@@ -542,8 +543,8 @@ class Model:
                 self.edges.append(dataclasses.replace(edge, target=edge.target.replace(old, new), is_sure=False))
         self.edges += [dataclasses.replace(one, source=new) for one in self.find(*RULES, source=old)]
         self.domains[new].had_addresses = domain.had_addresses
-        for rights in self.all_rights():
-            rights.named |= {new} if old in rights.named else set()
+        for domains in [one.named for one in self.all_rights()] + [part for one in self.links for part in one.role[1:]]:
+            domains |= {new} if old in domains else set()
 
     # ---- Backups and dumps ----
 

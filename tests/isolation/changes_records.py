@@ -11,7 +11,7 @@ from changes_model import Factor, Mark, domain_of
 
 from support import push_service
 from support.jmap import Jmap
-from support.logins import OK, with_token
+from support.logins import OK
 from support.self_service import Page
 from support.sign_in import totp
 from support.site import STRANGER, letter
@@ -161,6 +161,7 @@ class RecordSteps:
             answer = page.call("POST", "second-factor", {"secret": secret, "code": totp(secret), "password": account.password})
             self.log.append(f"{account.name} adds an authenticator app")
             account.factor = Factor(secret, answer["recovery_codes"])
+            self.model.doubt(account.acting("push"))  # it ends with the credential that made it
         self.model.doubt([one for one in self.model.links if account in (one.account, one.maker)])
 
     def support(self):
@@ -229,14 +230,14 @@ class RecordProbes:
     def shown(self, account, marks):
         """Returns a text with each mark that acts for ACCOUNT, and the kinds that cannot be seen now. MARKS are those to try."""
         name, kinds, is_active = account.name, {one.kind for one in marks}, self.model.is_active(account)
-        shown = self.server.cli("--json", "user", "show", name, check=False).stdout.decode()
-        shown += REPLYING * bool(json.loads(shown or "{}").get("vacation"))
+        record = json.loads(self.server.cli("--json", "user", "show", name, check=False).stdout or "{}")
+        shown = json.dumps(record | {"access_to": "the mailboxes of others"}) + REPLYING * bool(record.get("vacation"))
         for path in ("/users/{}/mailboxes", "/sieve/{}/scripts", "/vacation/{}"):
             shown += self.host.send("GET", path.format(name))[1]
         unseen = {"tokens", "sender", "login_limits", "submissions", *BY_IMAP}
         if is_active:
             unseen.remove("tokens")
-            shown += "".join(one.text for one in marks if one.kind == "tokens" and with_token(self.server, "imap", one.secret, name) == OK)
+            shown += "".join(one.text for one in marks if one.kind == "tokens" and self.user_of(one.secret) == name)
         if "sender" in kinds and not self.model.find("forward", source=name):
             with self.smtp() as smtp:
                 smtp.ehlo()
@@ -259,6 +260,11 @@ class RecordProbes:
                 shown += str(imap.response("METADATA")) + "a subscription" * ("Subscribed" in str(imap.lsub()))
                 shown += "a special use" * any(b"Starred" in line and b"\\Archive" in line for line in imap.list()[1] if line)
         return shown, unseen & {"sender"}
+
+    def user_of(self, token):
+        with Jmap(self.server.address("jmap", "none"), "", "") as jmap:
+            response, content = jmap.http("GET", "/.well-known/jmap", headers={"Authorization": f"Bearer {token}"})
+        return json.loads(content)["username"] if response.status == 200 else None
 
     def probe_support(self, account):
         """Tries each grant with the present holders of its two names."""

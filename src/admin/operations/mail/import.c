@@ -510,6 +510,16 @@ int ph_op_import_read(struct ph_operation *op)
     return send_imported(op, &mailbox, &imported.message_id);
 }
 
+/* Deletes what an interrupted removal or a late write has left under ID, because it would act again. A legal hold on the domain can make
+ * that fail although nothing is left, so a refusal counts only while the user's row is there. */
+static int purge_if_ended(struct ph_operation *op, struct ph_id id)
+{
+    const struct ph_account_job job = ph_op_account_job(op, id);
+    const int result = ph_account_has_ended(op->admin, id) ? ph_account_purge(&job) : PH_OK;
+    return result == PH_EDENIED && ph_store_user_check(op->admin->db, id, NULL) == PH_ENOTFOUND ? PH_OK
+                                                                                                : result;
+}
+
 /* Gives ADDRESS the id in the argument "key", which a restored account had. An id that a user, a group or an alias has here is left to them. */
 static int give_id(struct ph_operation *op, struct ph_bytes address)
 {
@@ -523,6 +533,7 @@ static int give_id(struct ph_operation *op, struct ph_bytes address)
     if (!ph_id_is_set(id) || ph_accounts_is_shared_with_james(accounts)) {
         return PH_OK;
     }
+    PH_TRY(purge_if_ended(op, id));
     int found = ph_user_check(accounts, id, op->err);
     if (found == PH_ENOTFOUND && ph_user_is_current(accounts, id)) {
         found = ph_group_check(accounts, ph_op_address(op, id), op->err);
