@@ -104,6 +104,7 @@ endif
 world_link_args = []
 foreach name : [
   'PKCS5_PBKDF2_HMAC',
+  '__realpath_chk',
   'curl_easy_getinfo',
   'curl_easy_setopt',
   'curl_multi_add_handle',
@@ -135,6 +136,7 @@ foreach name : [
   'ph_snapshot_load',
   'ph_turnstile_enter',
   'ph_turnstile_leave',
+  'realpath',
 ]
   world_link_args += '-Wl,--wrap=' + name
 endforeach

@@ -202,7 +202,8 @@ static bool has_queued_mail(void)
 /* It is the sweep that deletes the mail of a removed user. */
 static void judge_leftovers(void)
 {
-    if (sim_settings.no_sweep != 0 || find_orphan() == NULL || sim_history.excused != 0 || has_queued_mail()) {
+    if (sim_settings.no_sweep != 0 || find_orphan() == NULL || sim_history.excused != 0 ||
+        has_queued_mail()) {
         return;
     }
     const struct sim_answer answer = may_leave_orphans() ? sim_admin(0, "remove-orphaned-content", NULL)

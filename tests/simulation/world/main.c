@@ -32,7 +32,8 @@ static void inject_bug(const char *bug)
             "maildroplock WHERE mailboxId = ? AND node = 00000000-0000-1000-8000-000000000000";
     } else if (strcmp(bug, "competing-batch") == 0) {
         sim_cassandra.ignores_conditions = true;
-    } else if (!ph_bytes_has_word(PH_BYTES("none silent-problems stuck-problems unheld-shares reused-ids"), ph_bytes_str(bug))) {
+    } else if (!ph_bytes_has_word(PH_BYTES("none silent-problems stuck-problems unheld-shares reused-ids"),
+                                  ph_bytes_str(bug))) {
         sim_refuse_plan("unknown bug: %s", bug);
     }
 }

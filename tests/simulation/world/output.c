@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a run prints. */
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <utime.h>
 
+#include "base/mem.h"
+#include "simulation/kernel/kernel-private.h"
 #include "simulation/world/world.h"
 
 static FILE *output;
@@ -97,4 +100,23 @@ const char *sim_write_file(const char *name, const char *text)
         sim_abort("cannot write %s", name);
     }
     return sim_printf("/proc/self/cwd/%s", name);
+}
+
+/* An import stores a hash of its source's path, and each run has another directory. */
+WRAP(char *, realpath, const char *path, char *out_path)
+{
+    char directory[PATH_MAX];
+    char real[PATH_MAX];
+    if (REAL(realpath)(path, real) == NULL) {
+        return NULL;
+    }
+    const bool is_inside = getcwd(directory, sizeof directory) != NULL && sim_starts(real, directory);
+    const char *text = is_inside ? sim_printf("/proc/self/cwd%s", real + strlen(directory)) : real;
+    return out_path != NULL ? memcpy(out_path, text, strlen(text) + 1) : ph_strdup(text);
+}
+
+WRAP(char *, __realpath_chk, const char *path, char *out_path, size_t size)
+{
+    (void)size;
+    return __wrap_realpath(path, out_path);
 }

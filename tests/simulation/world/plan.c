@@ -66,20 +66,13 @@ static const struct sim_theme themes[] = {
 
 static const struct sim_area common = {.pools = pools, .options = options, .themes = themes};
 
-const struct sim_area *const sim_areas[] = {&common,
-                                            &sim_mail_area,
-                                            &sim_account_area,
-                                            &sim_setting_area,
-                                            &sim_token_area,
-                                            &sim_storage_area,
-                                            &sim_domain_area,
-                                            &sim_fault_area,
-                                            &sim_limit_area,
-                                            &sim_replica_area,
-                                            &sim_session_area,
-                                            &sim_upkeep_area,
-&sim_kind_area,
-                                            NULL};
+const struct sim_area *const sim_areas[] = {&common,           &sim_mail_area,
+                                            &sim_account_area, &sim_setting_area,
+                                            &sim_token_area,   &sim_storage_area,
+                                            &sim_domain_area,  &sim_fault_area,
+                                            &sim_limit_area,   &sim_replica_area,
+                                            &sim_session_area, &sim_upkeep_area,
+                                            &sim_kind_area,    NULL};
 
 /* Declares ROW, and loops over the rows of LIST in all areas. KEY is 0 in the last row of a list. */
 #define EACH_ROW(row, list, key)                                                \

@@ -128,8 +128,8 @@ static const char *take_message(const struct transaction *t, const char *text)
     PH_ARRAY(struct sim_event *) arrivals = {0};
     for (size_t i = 0; i < t->recipients.count; i++) {
         if (!sim_take_probe(text, t->recipients.items[i])) {
-        ph_array_push(&arrivals, begin_arrival(t, text, item, t->recipients.items[i]));
-}
+            ph_array_push(&arrivals, begin_arrival(t, text, item, t->recipients.items[i]));
+        }
     }
     const int64_t start = sim_now();
     if (is_slow || ends_badly) {

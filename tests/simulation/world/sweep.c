@@ -18,7 +18,8 @@ int ph_account_clear(const struct ph_account_job *job, enum ph_account_event eve
 
 /* ---- Bugs that the sweep would hide ---- */
 
-WRAP(bool, ph_epoch_allows, struct ph_account_states *states, struct ph_id user, int kind, struct ph_bytes item)
+WRAP(bool, ph_epoch_allows, struct ph_account_states *states, struct ph_id user, int kind,
+     struct ph_bytes item)
 {
     return (kind == PH_RECORD_SHARES && strcmp(sim_settings.bug, "unheld-shares") == 0) ||
            REAL(ph_epoch_allows)(states, user, kind, item);
