@@ -106,8 +106,8 @@ def test_it_ends_with_the_password(jmap, user, servers):
         ask(socket, account)
         assert json.loads(socket.recv())["@type"] == "Response"
         servers("jmap").user_passwd(user, "another one")
-        ask(socket, account)
-        assert socket.recv_data()[0] == websocket.ABNF.OPCODE_CLOSE
+        with pytest.raises(websocket.WebSocketConnectionClosedException):  # a reset closes it without waiting for a request
+            socket.recv_data()
 
 
 def test_no_more_than_one_person_needs(jmap):
