@@ -303,11 +303,12 @@ def test_a_restore_revives_nothing_that_the_removal_of_a_renamed_user_has_left(s
     site.run("user", "rename", ANN, renamed)
     phone = site.app_password(renamed)
     site.server.alias_add(renamed, THIEF, "forward")
+    site.server.alias_add(BOB, renamed, "forward")
     with without_the_sweep(site):
         site.server.user_remove(renamed)
     site.run("restore", site.backups / "before", "--user", ANN)
     assert site.login(ANN) != site.login(ANN, phone)
-    assert site.receive(ANN) == 250 and site.inbox(ANN) == ["hello"]
+    assert site.receive(ANN) == site.receive(BOB) == 250 and site.inbox(ANN) == site.inbox(BOB) == ["hello"]
 
 
 def test_a_restore_approves_nothing(site):

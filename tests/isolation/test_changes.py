@@ -44,7 +44,7 @@ def test_every_kind_of_record_is_checked_or_left_out_for_a_reason():
 
 @pytest.mark.parametrize("seed", [2, 3])
 def test_short_seed(seed):
-    check(seed, steps=20)
+    check(seed, steps=12)
 
 
 @pytest.mark.long

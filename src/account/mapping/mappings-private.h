@@ -44,8 +44,6 @@ int ph_mapping_replicate(struct ph_accounts *accounts, struct ph_id source, stru
 int ph_mapping_is_vacant(struct ph_accounts *accounts, struct ph_id source, bool *out_is_vacant,
                          struct ph_error *err) PH_MUST_USE;
 
-/* holders.c. Ends ID and removes the mappings that lead to it. An alias or a group that is left without a target ends too. */
-int ph_mappings_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
 /* holders.c. Attaches the addresses of the canonical MAPPING to the users whose addresses they are. */
 int ph_mapping_attach(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                       struct ph_error *err) PH_MUST_USE;

@@ -30,6 +30,7 @@
 #include "account/domain_settings.h"
 #include "account/epoch.h"
 #include "account/mapping/groups.h"
+#include "account/mapping/holders.h"
 #include "account/mapping/james_mappings.h"
 #include "admin/account/name_claim.h"
 #include "admin/account/user_record.h"
@@ -515,7 +516,11 @@ int ph_op_import_read(struct ph_operation *op)
 static int purge_if_ended(struct ph_operation *op, struct ph_id id)
 {
     const struct ph_account_job job = ph_op_account_job(op, id);
-    const int result = ph_account_has_ended(op->admin, id) ? ph_account_purge(&job) : PH_OK;
+    if (!ph_account_has_ended(op->admin, id)) {
+        return PH_OK;
+    }
+    PH_TRY(ph_mappings_end(op->admin->accounts, id, op->err));
+    const int result = ph_account_purge(&job);
     return result == PH_EDENIED && ph_store_user_check(op->admin->db, id, NULL) == PH_ENOTFOUND ? PH_OK
                                                                                                 : result;
 }
