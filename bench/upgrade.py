@@ -2,15 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures `posthouse schema upgrade` on a store that release 0.4.0 has filled, on SQLite and on one Cassandra node.
 
-Each account has an alias and 100 small messages in its INBOX. One account in 100 was renamed, and half of their old addresses have a
+Each account has an alias and 100 small messages in its INBOX. Some accounts were renamed, and half of their old addresses have a
 new user. The run fails if the upgrade writes a message row, does not report exactly the aliases that lead to nobody, or changes the
 mail, UIDs or UIDLs of a sample: the renamed accounts, the next holders, and as many others as were renamed.
+
+To save time on Cassandra, accounts outside the sample get one delivery, and 99 copies of a message's rows with new ids.
 
 0.4.0 is built from the git history, unless the directory POSTHOUSE_RELEASE_BINS has posthouse-0.4.0.
 """
 
 import argparse
 import base64
+import collections
 import concurrent.futures
 import contextlib
 import dataclasses
@@ -25,6 +28,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import uuid
 from collections.abc import Callable, Iterable
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -32,6 +36,7 @@ sys.path.insert(1, str(ROOT / "tests"))
 sys.dont_write_bytecode = True
 
 import measure  # noqa: E402
+from cassandra.encoder import Encoder  # noqa: E402
 from cluster_run import await_quiet  # noqa: E402
 from servers import DOMAIN, PASSWORD  # noqa: E402
 
@@ -49,6 +54,7 @@ COMMAND_SECONDS = 3600
 DANGLING = [f"nobody{number}@{DOMAIN}" for number in range(10)]
 SQLITE_TABLES = ["messageIdTable", "imapUidTable", "messageV3", "messageSummary", "pop3metadata", "emailIndex", "blobs"]
 CASSANDRA_TABLES = ["messageidtable", "imapuidtable", "pop3metadata", "emailbydate", "emailbythread", "content", "contentrefs"]
+LARGE_BATCHES = "batch_size_warn_threshold: 1MiB\nbatch_size_fail_threshold: 1MiB\nunlogged_batch_across_partitions_warn_threshold: 1000\n"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
              for protocol, tls in (("lmtp", "none"), ("imap", "starttls"), ("pop3", "starttls"))]  # fmt: skip
 SETTINGS = {
@@ -62,6 +68,7 @@ SETTINGS = {
 class User:
     name: str  # permanent; it is in the alias and in one message
     address: str
+    gets_copies: bool = False
 
     @property
     def alias(self) -> str:
@@ -91,7 +98,8 @@ def add_users(server: Server, users: list[User]) -> None:
     def deliver(start: int) -> None:
         group = users[start : start + RECIPIENTS]
         messages = [(f"for {user.name}.", [user.address]) for user in group]
-        messages += [(f"number {start}-{number}", [user.address for user in group]) for number in range(1, MESSAGES)]
+        if everyone := [user.address for user in group if not user.gets_copies]:
+            messages += [(f"number {start}-{number}", everyone) for number in range(1, MESSAGES)]
         with smtplib.LMTP(*place, local_hostname="client.example.net", timeout=600) as client:
             client.ehlo()
             for subject, recipients in messages:
@@ -102,15 +110,49 @@ def add_users(server: Server, users: list[User]) -> None:
                 replies = [client.getreply() for _ in recipients]
                 require(all(code == 250 for code, _ in replies), f"the server refused a message: {max(replies)}")
 
+    measure.progress(f"delivering to {len(users):,} users")
     in_parallel(deliver, range(0, len(users), RECIPIENTS))
 
 
-def fill(server: Server, accounts: int) -> list[User]:
+def copy_rows(node: Node) -> None:
+    """Fills the mailboxes that have one message with copies of the oldest, whose ids and UIDs are below all others."""
+    with open_session([node.address], node.port, node.datacenter, timeout=600) as session:
+        listed = list(session.execute(f"SELECT mailboxid, messageid FROM {KEYSPACE}.pop3metadata"))
+        mailboxes = [one for one, count in collections.Counter(row.mailboxid for row in listed).items() if count == 1]
+        mailbox, message = min(listed, key=lambda row: row.messageid.time)
+        [uid] = session.execute(f"SELECT uid FROM {KEYSPACE}.imapuidtable WHERE messageid = %s", [message]).one()
+        oldest = {"mailboxid": mailbox, "messageid": message, "uid": uid}
+        keys = {"imapuidtable": ["messageid", "mailboxid", "uid"], "messageidtable": ["mailboxid", "uid", "messageid"],
+                "pop3metadata": ["mailboxid", "messageid"]}  # fmt: skip
+        inserts = ""
+        for table, names in keys.items():
+            query = f"SELECT * FROM {KEYSPACE}.{table} WHERE {names[0]} = %s AND {names[1]} = %s"
+            row = session.execute(query, [oldest[name] for name in names[:2]]).one()._asdict()
+            rest = {name: Encoder().cql_encode_all_types(value) for name, value in row.items() if name not in names and value is not None}
+            inserts += f"INSERT INTO {KEYSPACE}.{table} ({', '.join([*names, *rest])}) "
+            inserts += f"VALUES ({', '.join(['?'] * len(names) + list(rest.values()))}); "
+        batch = session.prepare(f"BEGIN UNLOGGED BATCH {inserts * (MESSAGES - 1)} APPLY BATCH")
+
+        def copy(index: int) -> None:
+            values = []
+            for number in range(1, MESSAGES):
+                ticks = message.time - index * MESSAGES - number
+                new = uuid.UUID(fields=(ticks & 0xFFFFFFFF, ticks >> 32 & 0xFFFF, ticks >> 48 | 0x1000, *message.fields[3:]))
+                key = {"mailboxid": mailboxes[index], "messageid": new, "uid": uid - number}
+                values += [key[name] for names in keys.values() for name in names]
+            session.execute(batch, values)
+
+        measure.progress(f"copying rows into {len(mailboxes):,} mailboxes")
+        in_parallel(copy, range(len(mailboxes)))
+
+
+def fill(server: Server, accounts: int, renames: int, node: Node | None) -> list[User]:
     """Returns the sample."""
-    renames = max(2, accounts // 100)
-    users = [User(f"user{number}", f"user{number}@{DOMAIN}") for number in range(accounts - renames // 2)]
+    users = [User(f"user{number}", f"user{number}@{DOMAIN}", node is not None) for number in range(accounts - renames // 2)]
     step = len(users) // renames
     renamed, others = users[::step][:renames], users[1::step][:renames]
+    for user in renamed + others:
+        user.gets_copies = False
     next_holders = [User(f"next-{user.name}", user.address) for user in renamed[: renames // 2]]
 
     def rename(number: int) -> None:
@@ -119,13 +161,17 @@ def fill(server: Server, accounts: int) -> list[User]:
         server.cli("user", "rename", old, user.address, *["--no-alias"] * (number < len(next_holders)), timeout=COMMAND_SECONDS)
 
     server.cli("domain", "add", DOMAIN)
-    measure.progress(f"adding {len(users):,} users with their mail")
+    measure.progress(f"adding {len(users):,} users")
     add_users(server, users)
     measure.progress(f"renaming {renames} users")
     in_parallel(rename, range(renames))
     add_users(server, next_holders)
     for address in DANGLING:
         server.alias_add(f"to-{address}", address)
+    if node is not None:
+        copy_rows(node)
+    server.restart()  # its addresses are looked up in the log of the last start, which has become long
+    require(Account(server, users[-1].address, PASSWORD).count() == MESSAGES, "the store lacks messages")
     return renamed + next_holders + others
 
 
@@ -171,7 +217,7 @@ def table_counts(node: Node, kind: str) -> dict[str, int]:
 
 def cassandra_writes(node: Node, messages: int) -> dict[str, object]:
     counts = table_counts(node, "write")
-    require(counts["imapuidtable"] >= messages, "the node has not counted the deliveries")
+    require(counts["imapuidtable"] >= messages, "the node has not counted the messages")
     return {table: counts[table] for table in CASSANDRA_TABLES}
 
 
@@ -212,7 +258,7 @@ def measure_upgrade(server: Server, node: Node | None) -> str:
     return output
 
 
-def run(old_binary: pathlib.Path, accounts: int, node: Node | None) -> None:
+def run(old_binary: pathlib.Path, accounts: int, renames: int, node: Node | None) -> None:
     settings = dict(SETTINGS)
     if node is not None:
         settings["store"] = {"engine": "cassandra"}
@@ -226,7 +272,7 @@ def run(old_binary: pathlib.Path, accounts: int, node: Node | None) -> None:
 
         if node is not None:
             server.cli("schema", "create", "--replication", f"{node.datacenter}=1", timeout=COMMAND_SECONDS)
-        sample = fill(server.start(), accounts)
+        sample = fill(server.start(), accounts, renames, node)
         measure.progress(f"reading {len(sample)} accounts")
         views = [view(server, user) for user in sample]
         server.stop()
@@ -248,8 +294,11 @@ def run(old_binary: pathlib.Path, accounts: int, node: Node | None) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--accounts", type=int, default=10_000, help="default: %(default)s")
+    parser.add_argument("--renames", type=int, default=100, help="from 2 to a fifth of the accounts; default: %(default)s")
     parser.add_argument("--only", choices=["sqlite", "cassandra"])
     options = parser.parse_args()
+    if not 2 <= options.renames <= options.accounts // 5:
+        parser.error("--renames must be from 2 to a fifth of the accounts")
     old_binary = release_binary("0.4.0")
     for engine in [options.only] if options.only else ["sqlite", "cassandra"]:
         print(f"{engine}: {options.accounts:,} accounts, {options.accounts * MESSAGES:,} messages", flush=True)
@@ -257,9 +306,9 @@ def main() -> None:
             node = None
             if engine == "cassandra":
                 directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="posthouse-bench-"))
-                node = Node(directory, heap_mib=4096, is_measured=True, patience=PATIENCE).start()
+                node = Node(directory, heap_mib=4096, is_measured=True, patience=PATIENCE, settings=LARGE_BATCHES).start()
                 stack.callback(node.kill)
-            run(old_binary, options.accounts, node)
+            run(old_binary, options.accounts, options.renames, node)
 
 
 if __name__ == "__main__":
