@@ -264,7 +264,7 @@ static const struct kind kinds[] = {
     {"login_limits", "login_limits", "203.0.113.0", 0, "user set @ --networks 203.0.113.0/24"},
     {"oidc_subject", "oidc_subject", "marker", 0, "user set @ --oidc-subject marker#"},
     {"administrator", "administrator", "helpdesk", ENDS, "admin add @ --role helpdesk", NULL, opens_console},
-    {"tokens", "tokens", "marker", ENDS | MAY_LAPSE, "token create marker# --user @", NULL, token_works, "/jmap/session"},
+    {"tokens", "tokens", "script", ENDS | MAY_LAPSE, "token create script# --user @", NULL, token_works, "/jmap/session"},
     {"app_passwords", "app_passwords", "marker", ENDS | MAY_LAPSE, "app-password create @ marker#", NULL, opens_account},
     {"web_sessions", NULL, NULL, ENDS | MAY_LAPSE | IS_SESSION, NULL, NULL, token_works, "/session", sign_in},
     {"links", "links", "until", ENDS | MAY_LAPSE, "user invite @"},
