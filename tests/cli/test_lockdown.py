@@ -215,7 +215,8 @@ def test_the_epoch_alone_ends_all_access(stack, tmp_path):
         "send-as", "Sieve redirect", "OIDC provider"}
     lock_down_without_the_sweep(site, ANN)
     shown = site.json("user", "show", ANN)
-    assert (shown["suspended"], shown["app_passwords"], shown["tokens"]) == (False, ["phone"], ["script"])
+    assert (shown["suspended"], shown["app_passwords"], shown["tokens"]) == (False, [], [])
+    assert "phone" in site.run("app-password", "list", ANN) and "script" in site.run("token", "list"), "their rows are still there"
     assert what_works() == [False] * 11
     assert access(site, ANN) == {("OIDC provider", "")}
     assert site.receive(ANN, "later") == 250

@@ -38,8 +38,8 @@ def test_every_kind_is_in_the_table_or_has_a_reason():
 def test_every_item_is_observed_until_it_ends(simulator, no_sweep):
     """A probe that never succeeds would find no fault."""
     steps = ["equip-with ann holds", "equip-with ann second_factor", "equip-with ann route", "inspect-there ann", "inspect-there bob",
-             "equip-with cat forwards", "inspect-there cat", "lockdown-there bob", "recover-there bob", "review-there bob", "inspect-there bob",
-             "hand-over", "recover-there cat"]  # fmt: skip
+             "equip-with cat forwards", "inspect-there cat", "lockdown-there bob", "recover-there bob", "review-there bob",
+             "inspect-there bob", "hand-over", "recover-there cat"]  # fmt: skip
     run = simulator.run(Plan.parse(f"site kinds=1 no_sweep={no_sweep}\n" + "".join(f"+15 a {step}\n" for step in steps)), "steps")
     found = re.findall(r"` on \w: (\S+) (acts|shows)( and shows)?$", "\n".join(run.trace), re.MULTILINE)
     probed = {name for name, row in ROWS.items() if re.search(r"\.target|\.acts|, [a-z][a-z0-9_]+[,}]", row)}
