@@ -356,7 +356,8 @@ static int rename_first(const struct ph_expire_found *found, void *ctx, struct p
 {
     struct fixture *f = ctx;
     if (f->mailboxes == 0) {
-        assert_int_equal(ph_id_rename(f->accounts, found->user, PH_BYTES("zoe@example.org"), PH_NO_ID, err), PH_OK);
+        assert_int_equal(ph_id_rename(f->accounts, found->user, PH_BYTES("zoe@example.org"), PH_NO_ID, err),
+                         PH_OK);
     }
     return stop_at_second(found, ctx, err);
 }

@@ -372,7 +372,8 @@ static int absorb_copy(const struct ph_domain_move *move, struct ph_id id, struc
     for (size_t i = 0; i < copied.list.count; i++) {
         struct ph_mapping mapping = copied.list.items[i];
         if (!leads_to(move, &mapping, move->from)) {
-            mapping.target = ph_mapping_follows_domain(&mapping) ? term_of(move->from, job->arena) : mapping.target;
+            mapping.target =
+                ph_mapping_follows_domain(&mapping) ? term_of(move->from, job->arena) : mapping.target;
             mapping.source = ph_user_name(accounts, id);
             mapping.source_id = id;
             PH_TRY(ph_mapping_store(accounts, &mapping, job->err));

@@ -17,14 +17,15 @@ static int describe(struct ph_accounts *accounts, const struct ph_mapping *mappi
         return PH_ENOTFOUND;
     }
     if (ph_id_is_set(mapping->target_id)) {
-        reference = ph_reference_of(accounts, forward.target, ph_user_name(accounts, mapping->target_id), arena);
+        reference =
+            ph_reference_of(accounts, forward.target, ph_user_name(accounts, mapping->target_id), arena);
     } else {
         PH_TRY(ph_reference_find(accounts, forward.target, arena, &reference, err));
     }
     *out = (struct ph_authored){ph_term_account(ph_user_id(accounts, forward.source), arena),
                                 ph_record_kind(PH_RECORD_FORWARDS)->name,
-                                ph_term_account(ph_id_stored(reference), arena),
-                                PH_BYTES(PH_RULE_YES), PH_AUTHOR_SITE};
+                                ph_term_account(ph_id_stored(reference), arena), PH_BYTES(PH_RULE_YES),
+                                PH_AUTHOR_SITE};
     return PH_OK;
 }
 
@@ -36,7 +37,8 @@ int ph_forward_note_author(struct ph_accounts *accounts, const struct ph_mapping
     if (result != PH_OK) {
         return result == PH_ENOTFOUND ? PH_OK : result;
     }
-    return ph_author_set(accounts, &forward, author == PH_AUTHOR_USER ? author : PH_AUTHOR_SITE, PH_BYTES(""), err);
+    return ph_author_set(accounts, &forward, author == PH_AUTHOR_USER ? author : PH_AUTHOR_SITE, PH_BYTES(""),
+                         err);
 }
 
 bool ph_forward_is_by_user(struct ph_accounts *accounts, const struct ph_mapping *mapping,

@@ -69,8 +69,10 @@ static int add_share(const struct ph_mailbox *mailbox, const struct ph_acl_entry
 static int add_made_share(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx)
 {
     struct listing *l = ctx;
-    ph_array_push(&l->items, ((struct ph_held_item){PH_RECORD_SHARES, ph_bytes_str(describe_share(l, mailbox, entry)),
-                                   ph_makers_name(mailbox->user, &mailbox->id, entry->stored, l->arena), true}));
+    ph_array_push(
+        &l->items,
+        ((struct ph_held_item){PH_RECORD_SHARES, ph_bytes_str(describe_share(l, mailbox, entry)),
+                               ph_makers_name(mailbox->user, &mailbox->id, entry->stored, l->arena), true}));
     return PH_OK;
 }
 

@@ -13,15 +13,16 @@ int ph_withdrawn_note_mapping(const struct ph_admin *admin, const struct ph_mapp
     return ph_withdrawn_note_mapping_at(admin, mapping, 0, err);
 }
 
-int ph_withdrawn_note_mapping_at(const struct ph_admin *admin, const struct ph_mapping *mapping, uint64_t at_us,
-                              struct ph_error *err)
+int ph_withdrawn_note_mapping_at(const struct ph_admin *admin, const struct ph_mapping *mapping,
+                                 uint64_t at_us, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_mapping canonical;
     if (ph_mapping_canonical(mapping, &arena, &canonical, NULL) != PH_OK) {
         return PH_OK; /* no file can name it */
     }
-    const struct ph_granted granted = {ph_kind_of_mapping(mapping->type), canonical.source, canonical.target, at_us};
+    const struct ph_granted granted = {ph_kind_of_mapping(mapping->type), canonical.source, canonical.target,
+                                       at_us};
     return ph_withdrawn_note(admin->accounts, &granted, err);
 }
 
@@ -31,13 +32,14 @@ static int match_target(const struct ph_mapping *held, struct ph_bytes item, voi
     return ph_bytes_eq(held->target, *(const struct ph_bytes *)ctx) ? 1 : PH_OK;
 }
 
-int ph_forward_find_lockdown(const struct ph_admin *admin, const struct ph_mapping *mapping, uint64_t withdrawn_us,
-                             uint64_t *out_epoch, struct ph_error *err)
+int ph_forward_find_lockdown(const struct ph_admin *admin, const struct ph_mapping *mapping,
+                             uint64_t withdrawn_us, uint64_t *out_epoch, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_mapping forward;
     *out_epoch = 0;
-    if (mapping->type != PH_MAPPING_FORWARD || ph_mapping_canonical(mapping, &arena, &forward, NULL) != PH_OK) {
+    if (mapping->type != PH_MAPPING_FORWARD ||
+        ph_mapping_canonical(mapping, &arena, &forward, NULL) != PH_OK) {
         return PH_OK;
     }
     const struct ph_id user = ph_user_id(admin->accounts, forward.source);

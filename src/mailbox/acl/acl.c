@@ -142,7 +142,8 @@ bool ph_acl_is_held(struct ph_mailboxes *mailboxes, struct ph_id owner, const st
         return false;
     }
     PH_LOCAL_ARENA(arena);
-    const struct ph_bytes makers = ph_makers_get(states, ph_makers_name(owner, mailbox, stored, &arena), &arena);
+    const struct ph_bytes makers =
+        ph_makers_get(states, ph_makers_name(owner, mailbox, stored, &arena), &arena);
     return ph_makers_hold(states, makers, PH_NO_ID) ||
            !ph_epoch_allows(states, owner, PH_RECORD_SHARES, ph_acl_item(mailbox, stored, rights, &arena));
 }
@@ -391,15 +392,13 @@ static int set_once(const struct setting *setting, struct ph_error *err)
         }
         char id[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&setting->row.id, id);
-        ph_account_announce_with(states, &plan,
-                                 PH_ACCOUNT_RIGHTS_CHANGED, ph_bytes_str(id));
+        ph_account_announce_with(states, &plan, PH_ACCOUNT_RIGHTS_CHANGED, ph_bytes_str(id));
         result = ph_db_apply(db, &plan, err);
     }
     result = result == PH_OK ? ph_makers_set(states, makers.name, makers.after, err) : result;
     if (result == PH_OK && had != 0 && had != rights && !is_negative(setting->identifier)) {
-        result =
-            ph_epoch_withdraw(states, setting->owner,
-                              PH_RECORD_SHARES, ph_acl_item(mailbox, setting->identifier, had, &arena), err);
+        result = ph_epoch_withdraw(states, setting->owner, PH_RECORD_SHARES,
+                                   ph_acl_item(mailbox, setting->identifier, had, &arena), err);
     }
     free(reading.rows);
     ph_arena_fini(&arena);
@@ -585,7 +584,8 @@ int ph_acl_inherit(struct ph_mailboxes *mailboxes, struct ph_id owner, const str
             const unsigned rights = ph_rights_of_row(row->rights);
             if (!ph_acl_is_held(mailboxes, owner, parent, row->identifier, rights)) {
                 result = inherit_makers(mailboxes, owner, parent, mailbox, row->identifier, err);
-                result = result == PH_OK ? approve(mailboxes, owner, mailbox, row->identifier, rights, err) : result;
+                result = result == PH_OK ? approve(mailboxes, owner, mailbox, row->identifier, rights, err)
+                                         : result;
                 ph_store_acl_put(&plan, mailbox, row, (struct ph_bytes){NULL, 0});
             }
         }
@@ -654,7 +654,8 @@ int ph_acl_copy_entries(struct ph_mailboxes *mailboxes, struct ph_bytes from, st
 {
     return mailboxes->caps.acl_is_read_only
                ? PH_OK
-               : ph_granted_mailboxes(mailboxes, from, copy_entry, &(struct copying){mailboxes, from, to, err}, err);
+               : ph_granted_mailboxes(mailboxes, from, copy_entry,
+                                      &(struct copying){mailboxes, from, to, err}, err);
 }
 
 /* ---- A lockdown ---- */

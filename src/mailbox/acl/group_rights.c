@@ -21,7 +21,8 @@ bool ph_acl_is_group(struct ph_bytes identifier, struct ph_bytes *out_group)
 
 struct ph_bytes ph_acl_group(const char *sign, struct ph_id group, struct ph_arena *arena)
 {
-    return ph_bytes_str(ph_arena_printf(arena, "%s" PH_ACL_GROUP "%s", sign, ph_arena_strdup(arena, group.text)));
+    return ph_bytes_str(
+        ph_arena_printf(arena, "%s" PH_ACL_GROUP "%s", sign, ph_arena_strdup(arena, group.text)));
 }
 
 /* ---- The groups that have entries ---- */
@@ -162,10 +163,9 @@ int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_id group,
                             void (*each)(struct ph_id user, void *ctx), void *ctx, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    return is_recorded(mailboxes, group)
-               ? ph_granted_mailboxes(mailboxes, ph_acl_group("", group, &arena), pass_owner,
-                                      &(struct owners){each, ctx}, err)
-               : PH_OK;
+    return is_recorded(mailboxes, group) ? ph_granted_mailboxes(mailboxes, ph_acl_group("", group, &arena),
+                                                                pass_owner, &(struct owners){each, ctx}, err)
+                                         : PH_OK;
 }
 
 static int prune(struct ph_mailboxes *mailboxes, struct ph_id group, struct ph_error *err)

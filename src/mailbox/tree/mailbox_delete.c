@@ -133,7 +133,9 @@ int ph_mailbox_remove_rows(struct ph_mailboxes *mailboxes, const struct ph_mailb
     }
     ph_path_cache_drop(mailboxes->paths, row);
     ph_shares_forget(mailboxes);
-    return result == PH_OK ? ph_makers_forget(ph_mailboxes_account_states(mailboxes), row->user, &row->id, err) : result;
+    return result == PH_OK
+               ? ph_makers_forget(ph_mailboxes_account_states(mailboxes), row->user, &row->id, err)
+               : result;
 }
 
 /* What arrives meanwhile was sent before the mailbox went, and goes too. */

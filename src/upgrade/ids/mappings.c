@@ -270,9 +270,9 @@ static int move_author(const struct conversion *c, struct ph_bytes source, struc
                        struct ph_bytes to, struct ph_arena *arena)
 {
     struct ph_accounts *accounts = c->admin->accounts;
-    const struct ph_authored old = {ph_term_account(ph_id_stored(source), arena),
-                                    ph_record_kind(PH_RECORD_FORWARDS)->name,
-                                    ph_term_account(ph_id_stored(from), arena), PH_BYTES(PH_RULE_YES), PH_AUTHOR_SITE};
+    const struct ph_authored old = {
+        ph_term_account(ph_id_stored(source), arena), ph_record_kind(PH_RECORD_FORWARDS)->name,
+        ph_term_account(ph_id_stored(from), arena), PH_BYTES(PH_RULE_YES), PH_AUTHOR_SITE};
     struct ph_authored moved = old;
     if (ph_bytes_eq(from, to) || ph_author_get(accounts, &old, arena) != PH_AUTHOR_USER) {
         return PH_OK;

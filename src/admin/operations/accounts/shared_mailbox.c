@@ -160,7 +160,8 @@ static int read_names(struct ph_operation *op, struct ph_bytes *out_address, str
                        "in a keyspace shared with James, share mailboxes through James");
     }
     PH_TRY(ph_op_user_name(op, "address", out_address));
-    return json_object_get(op->request->arguments, "group") == NULL ? PH_OK : ph_op_user_name(op, "group", out_name);
+    return json_object_get(op->request->arguments, "group") == NULL ? PH_OK
+                                                                    : ph_op_user_name(op, "group", out_name);
 }
 
 int ph_op_shared_mailbox_create(struct ph_operation *op)

@@ -196,7 +196,9 @@ static int find_membership(struct ph_operation *op, struct ph_id group, const st
     for (; result == PH_ENOTFOUND && link != NULL; link = link->next) {
         const struct ph_id source = link->mapping.source_id;
         if (link->mapping.type == PH_MAPPING_GROUP) {
-            result = ph_id_eq(source, group) ? PH_OK : ph_group_has_member(op->admin->accounts, group, source, op->err);
+            result = ph_id_eq(source, group)
+                         ? PH_OK
+                         : ph_group_has_member(op->admin->accounts, group, source, op->err);
         }
     }
     return result;
@@ -207,11 +209,13 @@ static int keep_negative_rights(struct ph_operation *op, struct ph_id user, cons
 {
     struct ph_mailboxes *mailboxes = op->admin->mailboxes;
     const char *own = ph_arena_printf(&op->arena, "-%s", ph_arena_strdup(&op->arena, user.text));
-    for (const struct ph_membership *item = ph_granted_groups(mailboxes, &op->arena); item != NULL; item = item->next) {
+    for (const struct ph_membership *item = ph_granted_groups(mailboxes, &op->arena); item != NULL;
+         item = item->next) {
         const int result = find_membership(op, item->group, links);
         if (result != PH_ENOTFOUND) {
             PH_TRY(result);
-            PH_TRY(ph_acl_copy_entries(mailboxes, ph_acl_group("-", item->group, &op->arena), ph_bytes_str(own), op->err));
+            PH_TRY(ph_acl_copy_entries(mailboxes, ph_acl_group("-", item->group, &op->arena),
+                                       ph_bytes_str(own), op->err));
         }
     }
     return PH_OK;

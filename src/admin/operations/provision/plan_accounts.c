@@ -408,10 +408,12 @@ static void plan_user(const struct section *section, struct owner *user, size_t 
     (void)ph_provision_check(plan, node, user->name, result);
     if (ph_node_get(node, "shared_with") != NULL) {
         if (user->is_new && is_empty_list(ph_node_get(node, "shared_with"))) {
-            (void)ph_provision_step(plan, PH_PHASE_USERS, node, "shared-mailbox create", json_pack("{s:s}", "address", user->name));
+            (void)ph_provision_step(plan, PH_PHASE_USERS, node, "shared-mailbox create",
+                                    json_pack("{s:s}", "address", user->name));
         }
         if (user->is_new) {
-            json_object_set_new(plan->new_shared, user->name, json_boolean(!is_empty_list(ph_node_get(node, "shared_with"))));
+            json_object_set_new(plan->new_shared, user->name,
+                                json_boolean(!is_empty_list(ph_node_get(node, "shared_with"))));
         }
     } else if (user->is_new) {
         json_t *step = ph_provision_step(plan, PH_PHASE_USERS, node, "user import",
@@ -590,8 +592,7 @@ static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, c
             ph_array_push(&plan->additions.list, link);
         }
     }
-    for (const char **name = ph_provision_sorted_keys(op, stored);
-         is_valid && *name != NULL; name++) {
+    for (const char **name = ph_provision_sorted_keys(op, stored); is_valid && *name != NULL; name++) {
         if (!ph_set_has(plan->implied, ph_arena_printf(&op->arena, "%s\t%s", mailbox, *name))) {
             prune_grantee(plan, node, mailbox, *name);
         }

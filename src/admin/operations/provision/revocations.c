@@ -218,10 +218,13 @@ static bool is_before_lockdown(struct ph_provision_plan *plan, const struct ph_p
                                uint64_t withdrawn_us)
 {
     const char *user = grant->names[PH_RULE_SUBJECT];
-    const struct ph_mapping forward = {ph_bytes_str(user), ph_bytes_str(grant->names[PH_RULE_KEY]), PH_MAPPING_FORWARD};
+    const struct ph_mapping forward = {ph_bytes_str(user), ph_bytes_str(grant->names[PH_RULE_KEY]),
+                                       PH_MAPPING_FORWARD};
     uint64_t epoch = 0;
     return grant->kind == PH_RECORD_FORWARDS &&
-           ph_provision_check(plan, NULL, user, ph_forward_find_lockdown(plan->op->admin, &forward, withdrawn_us, &epoch, plan->op->err)) &&
+           ph_provision_check(
+               plan, NULL, user,
+               ph_forward_find_lockdown(plan->op->admin, &forward, withdrawn_us, &epoch, plan->op->err)) &&
            epoch > 0;
 }
 
@@ -252,10 +255,12 @@ static void warn_of_next_holder(struct ph_provision_plan *plan, const struct ph_
                                 const char *name)
 {
     struct ph_operation *op = plan->op;
-    const struct ph_address_row row = ph_address_row(ph_accounts_states(op->admin->accounts), ph_bytes_str(name));
+    const struct ph_address_row row =
+        ph_address_row(ph_accounts_states(op->admin->accounts), ph_bytes_str(name));
     const bool has_returned = !ph_id_eq(row.id, row.previous) && ph_bytes_eq(row.id.text, ph_bytes_str(name));
     /* Unless the file lists the new address too, it means the renamed user, and gets an error. */
-    const bool is_old_name = ph_user_is_current(op->admin->accounts, row.previous) && !ph_id_eq(row.id, row.previous) &&
+    const bool is_old_name = ph_user_is_current(op->admin->accounts, row.previous) &&
+                             !ph_id_eq(row.id, row.previous) &&
                              !ph_set_has(plan->users, ph_op_address_text(op, row.previous)) &&
                              ph_user_check(op->admin->accounts, row.id, NULL) == PH_ENOTFOUND;
     if (ph_name_held_since_us(op->admin->accounts, ph_bytes_str(name)) > 0 && !has_returned && !is_old_name &&
