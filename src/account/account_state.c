@@ -256,16 +256,15 @@ static bool is_stored(enum ph_account_state state)
     return (ph_record_kind((int)state)->effects & PH_IS_ANNOUNCED) == 0;
 }
 
-/* The rows are in one partition, so they are written together. */
-int ph_account_states_set(struct ph_account_states *states, const struct ph_state_change *changes,
-                          size_t count, struct ph_error *err)
+/* The rows are in one partition, so they are written together. The caller holds the update lock. */
+static int set_locked(struct ph_account_states *states, const struct ph_state_change *changes, size_t count,
+                      struct ph_error *err)
 {
     const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_NO_ID);
     struct ph_plan plan;
     PH_LOCAL_ARENA(arena);
     ph_plan_init(&plan, &arena);
     struct ph_bytes *notices = ph_arena_zalloc(&arena, count * sizeof *notices);
-    pthread_mutex_lock(&states->update_lock);
     for (size_t i = 0; i < count; i++) {
         const struct ph_state_change *one = &changes[i];
         const struct ph_account_change change = change_of(one->state, one->name, one->value, &arena);
@@ -291,6 +290,25 @@ int ph_account_states_set(struct ph_account_states *states, const struct ph_stat
             notify(states, (struct key){(int)changes[i].state, changes[i].name}, changes[i].value.len > 0);
         }
     }
+    return result;
+}
+
+int ph_account_states_set(struct ph_account_states *states, const struct ph_state_change *changes,
+                          size_t count, struct ph_error *err)
+{
+    pthread_mutex_lock(&states->update_lock);
+    const int result = set_locked(states, changes, count, err);
+    pthread_mutex_unlock(&states->update_lock);
+    return result;
+}
+
+int ph_account_state_update(struct ph_account_states *states, ph_account_state_decider *decide, void *ctx,
+                            struct ph_error *err)
+{
+    struct ph_state_change change = {0};
+    pthread_mutex_lock(&states->update_lock);
+    int result = decide(ctx, &change, err);
+    result = result == 1 ? set_locked(states, &change, 1, err) : result;
     pthread_mutex_unlock(&states->update_lock);
     return result;
 }

@@ -32,6 +32,13 @@ struct ph_accounts {
 
 /* account_state.c. Returns the value of ph_account_states_mark at the last change of STATE, or 0. */
 uint64_t ph_account_state_mark_of(struct ph_account_states *states, int state);
+/* Calls DECIDE, and makes its change if it returns 1. No poll runs in the meantime, so none delays the write or changes a state. */
+typedef int ph_account_state_decider(void *ctx, struct ph_state_change *out_change, struct ph_error *err);
+int ph_account_state_update(struct ph_account_states *states, ph_account_state_decider *decide, void *ctx,
+                            struct ph_error *err) PH_MUST_USE;
+
+/* ids.c. As ph_id_end, for an alias or a group in a cluster, whose address is not claimed. PH_EBUSY: the address is changing hands. */
+int ph_id_end_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
 
 /* set_up.c. Records that the store has a domain. */
 void ph_accounts_confirm_set_up(struct ph_accounts *accounts);

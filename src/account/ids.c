@@ -18,11 +18,14 @@
 #include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/domain_settings.h"
+#include "account/records.h"
 #include "account/unclaimed.h"
 #include "base/array.h"
 #include "base/local.h"
 
 static_assert(PH_ID_MAX > PH_ADDRESS_MAX + 20, "an id is an address and a number");
+
+enum { OWNERS_MAX = 2 }; /* in a chain of attachments */
 
 static struct ph_bytes next_line(struct ph_bytes *rest)
 {
@@ -66,7 +69,6 @@ struct ph_bytes ph_id_address(struct ph_account_states *states, struct ph_id id)
  * which may be attached to a user in turn. */
 struct ph_address_row ph_address_row(struct ph_account_states *states, struct ph_bytes address)
 {
-    enum { OWNERS_MAX = 2 };
     const struct ph_address_row row = stored_row(states, address);
     struct ph_bytes replacement = get(states, PH_ACCOUNT_ATTACHED, row.id.text);
     struct ph_id owner = {next_line(&replacement)};
@@ -330,16 +332,92 @@ static struct ph_state_change row_change(struct ph_accounts *accounts, struct ph
     return (struct ph_state_change){PH_ACCOUNT_ADDRESS, address, ph_address_row_format(row, arena)};
 }
 
+static struct ph_state_change end_of(struct ph_accounts *accounts, struct ph_id id, struct ph_arena *arena)
+{
+    const struct ph_bytes address = ph_user_name(accounts, id);
+    return row_change(accounts, address, ph_id_new(accounts, address, arena), id, arena);
+}
+
 int ph_id_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
     if (!ph_user_is_current(accounts, id)) {
         return PH_OK;
     }
     PH_LOCAL_ARENA(arena);
-    const struct ph_bytes address = ph_user_name(accounts, id);
-    const struct ph_state_change change =
-        row_change(accounts, address, ph_id_new(accounts, address, &arena), id, &arena);
+    const struct ph_state_change change = end_of(accounts, id, &arena);
     return ph_account_states_set(accounts->states, &change, 1, err);
+}
+
+/* Checks that the store has no news in the rows that make ID current. A missing row cannot end an id. */
+static int check_rows(struct ph_accounts *accounts, struct ph_id id, struct ph_arena *arena,
+                      struct ph_error *err)
+{
+    enum { ROWS_MAX = 2 * (1 + OWNERS_MAX) };
+    const struct ph_id site[ROWS_MAX] = {0};
+    struct ph_bytes keys[ROWS_MAX] = {0};
+    struct ph_bytes known[ROWS_MAX];
+    struct ph_bytes stored[ROWS_MAX];
+    size_t count = 0;
+    for (; count < ROWS_MAX && ph_id_is_set(id); count++) {
+        const enum ph_account_state state = count % 2 == 0 ? PH_ACCOUNT_ADDRESS : PH_ACCOUNT_ATTACHED;
+        const struct ph_bytes name = state == PH_ACCOUNT_ADDRESS ? ph_user_name(accounts, id) : id.text;
+        keys[count] =
+            ph_bytes_str(ph_arena_printf(arena, "%c/%s", (char)state, ph_arena_strdup(arena, name)));
+        known[count] = get(accounts->states, state, name);
+        id = state == PH_ACCOUNT_ADDRESS ? id : owner_of(accounts->states, id);
+    }
+    PH_TRY(ph_records_get(accounts->db, PH_RECORD_STATES, site, keys, count, arena, stored, err));
+    for (size_t i = 0; i < count; i++) {
+        if (stored[i].len > 0 && !ph_bytes_eq(stored[i], known[i])) {
+            return ph_fail(err, PH_EBUSY, "another server is changing the address: try again");
+        }
+    }
+    return PH_OK;
+}
+
+struct unclaimed_end {
+    struct ph_accounts *accounts;
+    struct ph_id id;
+    struct ph_arena *arena;
+    const _Atomic uint64_t *outer_deadline_us;
+    _Atomic uint64_t deadline_us;
+};
+
+static int decide_end(void *ctx, struct ph_state_change *out_change, struct ph_error *err)
+{
+    struct unclaimed_end *end = ctx;
+    struct ph_accounts *accounts = end->accounts;
+    const uint64_t deadline_us = ph_mono_us(accounts->options.clock) + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000));
+    const uint64_t outer_us = end->outer_deadline_us != NULL ? *end->outer_deadline_us : UINT64_MAX;
+    end->deadline_us = outer_us < deadline_us ? outer_us : deadline_us;
+    const int result = ph_store_user_check(accounts->db, end->id, err);
+    if (result != PH_ENOTFOUND) {
+        return result != PH_OK ? result
+                               : ph_fail(err, PH_EBUSY, "the address has become a user's: try again");
+    }
+    if (!ph_user_is_current(accounts, end->id)) {
+        return PH_OK;
+    }
+    PH_TRY(check_rows(accounts, end->id, end->arena, err));
+    *out_change = end_of(accounts, end->id, end->arena);
+    return 1;
+}
+
+/* A server that was frozen could take the address from a user who has it by now. A user gets an address only when its row is older than
+ * PH_ACCOUNT_FRESH_MS, so the write must follow a read of the rows within that time. A poll cannot be that read, because it takes longer
+ * the more has changed. */
+int ph_id_end_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    int result = PH_EBUSY;
+    for (unsigned attempt = 0; result == PH_EBUSY && attempt < 2; attempt++) {
+        struct unclaimed_end end = {accounts, id, &arena};
+        PH_TRY(ph_account_states_poll(accounts->states, err));
+        end.outer_deadline_us = ph_db_set_lease(&end.deadline_us);
+        result = ph_account_state_update(accounts->states, decide_end, &end, err);
+        (void)ph_db_set_lease(end.outer_deadline_us);
+    }
+    return result;
 }
 
 /* Attaches ID, which has or gets ADDRESS, to OWNER. */

@@ -31,6 +31,15 @@ def test_one_release_of_the_queue_sends_failed_mail_once(simulator):
     assert 1 <= sum("event=dsn-dropped" in line for line in simulator.run(plan, "log").trace) <= 3
 
 
+@pytest.mark.extended
+def test_an_alias_is_removed_while_polls_of_the_feed_take_seconds(simulator):
+    changes = "".join(f"+0 b set {name} {what}\n" for what in ("vacation", "display-name", "language") for name in ("ann", "bob", "cat"))
+    plan = Plan.parse(f"+0 b point-alias sales ann\n+10 b set ann quota\n{changes}+8 b remove-alias sales\n")
+    run = simulator.run(plan.with_site(profile="lwt", delay_ms=80, page_rows=1), "steps")
+    assert any("alias remove sales@example.org ann@example.org: done" in line for line in run.trace)
+    assert run.violations == []
+
+
 def test_the_manual_lists_the_known_faults():
     rows = re.findall(r"^\| `([\w-]+)` \| ([A-Z].*) \|$", (ROOT / "docs/internals/simulation.md").read_text(), re.MULTILINE)
     assert rows == [(fault.name, fault.summary) for fault in known.faults()]

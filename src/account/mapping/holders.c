@@ -13,7 +13,6 @@
 #include "base/array.h"
 #include "base/local.h"
 #include "base/split.h"
-#include "store/account/user.h"
 
 enum { DOMAIN_ALIASES_MAX = 16 }; /* of one chain, which may be a cycle */
 
@@ -201,25 +200,6 @@ static int remove_reference(const struct ph_mapping_row *row, struct ph_arena *a
     return PH_OK;
 }
 
-/* An alias ends without a claim on its name, so a server that was frozen could take the address from a user who has it by now. A user
- * gets an address only when its row is older than PH_ACCOUNT_FRESH_MS, so the write must follow a poll within that time. */
-static int end_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
-{
-    _Atomic uint64_t deadline_us =
-        ph_mono_us(accounts->options.clock) + (PH_ACCOUNT_FRESH_MS * UINT64_C(1000));
-    PH_TRY(ph_account_states_poll(accounts->states, err));
-    int result = ph_store_user_check(accounts->db, id, err);
-    if (result != PH_ENOTFOUND) {
-        return result != PH_OK ? result
-                               : ph_fail(err, PH_EBUSY, "the address has become a user's: try again");
-    }
-    const _Atomic uint64_t *outer = ph_db_set_lease(&deadline_us);
-    deadline_us = outer != NULL && *outer < deadline_us ? *outer : deadline_us;
-    result = ph_id_end(accounts, id, err);
-    (void)ph_db_set_lease(outer);
-    return result;
-}
-
 /* The note tells `apply` that it was no user who gave up the address. */
 static int end_one(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
@@ -228,7 +208,7 @@ static int end_one(struct ph_accounts *accounts, struct ph_id id, struct ph_erro
     }
     struct ph_granted alias = {PH_RECORD_ALIASES, ph_user_name(accounts, id), PH_BYTES("")};
     const bool has_rivals = !ph_db_traits(accounts->db)->is_local && !accounts->is_shared_with_james;
-    PH_TRY((has_rivals ? end_unclaimed : ph_id_end)(accounts, id, err));
+    PH_TRY((has_rivals ? ph_id_end_unclaimed : ph_id_end)(accounts, id, err));
     alias.withdrawn_us = ph_address_row(accounts->states, alias.subject).since_us;
     return ph_withdrawn_note(accounts, &alias, err);
 }
