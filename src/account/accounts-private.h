@@ -37,8 +37,8 @@ typedef int ph_account_state_decider(void *ctx, struct ph_state_change *out_chan
 int ph_account_state_update(struct ph_account_states *states, ph_account_state_decider *decide, void *ctx,
                             struct ph_error *err) PH_MUST_USE;
 
-/* ids.c. As ph_id_end, for an alias or a group in a cluster, whose address is not claimed. PH_EBUSY: the address is changing hands. */
-int ph_id_end_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
+/* ids.c. As ph_id_retire, for an alias or a group in a cluster, whose address is not claimed. PH_EBUSY: the address is changing hands. */
+int ph_id_retire_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
 
 /* set_up.c. Records that the store has a domain. */
 void ph_accounts_confirm_set_up(struct ph_accounts *accounts);

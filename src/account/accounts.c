@@ -203,9 +203,12 @@ static int remove_domain(struct ph_accounts *accounts, struct ph_bytes domain, s
 int ph_domain_remove(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    PH_TRY(ph_domain_canonical(domain, &arena, &domain, err));
+    int result = ph_domain_canonical(domain, &arena, &domain, err);
+    if (result != PH_OK) {
+        return result;
+    }
     ph_accounts_lock_renames(accounts);
-    const int result = remove_domain(accounts, domain, &arena, err);
+    result = remove_domain(accounts, domain, &arena, err);
     ph_name_cache_clear(accounts->names);
     ph_accounts_unlock_renames(accounts);
     return result == PH_EBUSY ? ph_fail(err, result, "domain %.*s still has users: remove them first",

@@ -338,7 +338,7 @@ static struct ph_state_change end_of(struct ph_accounts *accounts, struct ph_id 
     return row_change(accounts, address, ph_id_new(accounts, address, arena), id, arena);
 }
 
-int ph_id_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
+int ph_id_retire(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
     if (!ph_user_is_current(accounts, id)) {
         return PH_OK;
@@ -406,7 +406,7 @@ static int decide_end(void *ctx, struct ph_state_change *out_change, struct ph_e
 /* A server that was frozen could take the address from a user who has it by now. A user gets an address only when its row is older than
  * PH_ACCOUNT_FRESH_MS, so the write must follow a read of the rows within that time. A poll cannot be that read, because it takes longer
  * the more has changed. */
-int ph_id_end_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
+int ph_id_retire_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     int result = PH_EBUSY;

@@ -82,7 +82,7 @@ struct ph_bytes ph_reference_follow(struct ph_account_states *states, struct ph_
 /* Returns an id that nothing has had, for ADDRESS. */
 struct ph_id ph_id_new(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena);
 /* Ends ID, and gives its address a new id. Does nothing unless ID is current. */
-int ph_id_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
+int ph_id_retire(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
 /* Gives ID the address TO, and so ends the id that TO stood for. If ID is current, its old address gets the id SUCCESSOR, or a new one.
  * An alias that is stored under SUCCESSOR beforehand leaves no moment in which the old address is unknown. A restore passes an id that
  * has ended. What is attached to ID belongs to its old address, so it passes to SUCCESSOR, or ends if there is none. */

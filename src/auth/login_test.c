@@ -148,7 +148,7 @@ static void credentials_follow_the_account_and_not_its_address(void **state)
         ph_role_get(t.accounts, ph_user_id(t.accounts, PH_BYTES("alice@example.org")), arena, &role));
 
     /* Every row and the cached password are still there. */
-    assert_int_equal(ph_id_end(t.accounts, ALICE, err), PH_OK);
+    assert_int_equal(ph_id_retire(t.accounts, ALICE, err), PH_OK);
     assert_int_equal(ph_test_log_in(&t, 3, "bo@example.org", "secret"), PH_EDENIED);
     assert_int_equal(use_app_password(ALICE, password), PH_ENOTFOUND);
     assert_int_equal(

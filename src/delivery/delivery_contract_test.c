@@ -154,7 +154,7 @@ static void a_recipient_is_the_account_that_had_the_address_at_rcpt(void **state
     assert_int_equal(
         ph_id_rename(f->accounts, ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("ann@example.org"), PH_NO_ID, NULL),
         PH_OK);
-    assert_int_equal(ph_id_end(f->accounts, ph_id_stored(PH_BYTES(BOB)), NULL), PH_OK);
+    assert_int_equal(ph_id_retire(f->accounts, ph_id_stored(PH_BYTES(BOB)), NULL), PH_OK);
     ph_test_add_user(f, ALICE);
     assert_int_equal(ph_delivery_write(renamed, message, NULL), PH_OK);
     assert_int_equal(ph_delivery_write(removed, message, NULL), PH_OK);
@@ -181,7 +181,7 @@ static void a_kept_holder_follows_a_rename_and_ends_with_a_removal(void **state)
     struct ph_bytes address = tagged;
     assert_true(ph_holder_follow(f->accounts, &path, second, 0, &address) && ph_bytes_eq(address, tagged));
     assert_true(ph_holder_follow(f->accounts, &path, first, 0, &address) && ph_bytes_eq(address, ann));
-    assert_int_equal(ph_id_end(f->accounts, second, NULL), PH_OK);
+    assert_int_equal(ph_id_retire(f->accounts, second, NULL), PH_OK);
     assert_false(ph_holder_follow(f->accounts, &path, second, 0, &address));
 }
 

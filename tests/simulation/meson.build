@@ -127,7 +127,7 @@ foreach name : [
   'ph_http_server_new',
   'ph_http_server_start',
   'ph_http_server_stop',
-  'ph_id_end',
+  'ph_id_retire',
   'ph_mailboxes_new',
   'ph_problem_raise',
   'ph_problems_sweep',

@@ -201,27 +201,27 @@ static int remove_reference(const struct ph_mapping_row *row, struct ph_arena *a
 }
 
 /* The note tells `apply` that it was no user who gave up the address. */
-static int end_one(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
+static int retire_one(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
     if (!ph_user_is_current(accounts, id)) {
         return PH_OK;
     }
     struct ph_granted alias = {PH_RECORD_ALIASES, ph_user_name(accounts, id), PH_BYTES("")};
     const bool has_rivals = !ph_db_traits(accounts->db)->is_local && !accounts->is_shared_with_james;
-    PH_TRY((has_rivals ? ph_id_end_unclaimed : ph_id_end)(accounts, id, err));
+    PH_TRY((has_rivals ? ph_id_retire_unclaimed : ph_id_retire)(accounts, id, err));
     alias.withdrawn_us = ph_address_row(accounts->states, alias.subject).since_us;
     return ph_withdrawn_note(accounts, &alias, err);
 }
 
 /* In a keyspace shared with James, a mapping names an address, and stays when that has no holder. */
-static int end_all(struct ending *ending)
+static int retire_all(struct ending *ending)
 {
     struct ph_accounts *accounts = ending->accounts;
     for (size_t i = 0; i < ending->ids.count; i++) {
         ending->current = ending->ids.items[i];
         const struct ph_mapping_search search = {
             .to = ending->current.text, .subaddress_separator = accounts->options.subaddress_separator};
-        PH_TRY(end_one(accounts, ending->current, ending->err));
+        PH_TRY(retire_one(accounts, ending->current, ending->err));
         PH_TRY(accounts->is_shared_with_james
                    ? PH_OK
                    : ph_store_mapping_search(accounts->db, &search, remove_reference, ending, ending->err));
@@ -229,12 +229,12 @@ static int end_all(struct ending *ending)
     return PH_OK;
 }
 
-int ph_mappings_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
+int ph_mappings_retire(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     PH_LOCAL(ending_fini) struct ending ending = {accounts, &arena, err};
     ph_array_push(&ending.ids, id);
-    return end_all(&ending);
+    return retire_all(&ending);
 }
 
 /* ---- The removal of a domain ---- */
@@ -266,7 +266,7 @@ static int add_target(const struct ph_mapping *mapping, void *ctx)
 }
 
 /* After a rename of the domain, an address in another alias domain is still attached to the alias ID, but leads to its user without it. */
-static int release_attached(const struct removal *removal, struct ph_id id, struct ph_error *err)
+static int detach_addresses(const struct removal *removal, struct ph_id id, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     size_t count = 0;
@@ -298,9 +298,9 @@ int ph_mappings_remove_domain(struct ph_accounts *accounts, struct ph_bytes doma
     for (void *at = json_object_iter(ids); at != NULL; at = json_object_iter_next(ids, at)) {
         const struct ph_id id = ph_id_stored(ph_bytes_str(json_object_iter_key(at)));
         if (id.text.ptr[0] != '@') {
-            PH_TRY(release_attached(&removal, id, err));
+            PH_TRY(detach_addresses(&removal, id, err));
             /* The directory must not be asked here. A group that loses its last target then ends when it gets another. */
-            PH_TRY((accounts->directory != NULL ? end_one : ph_mappings_end)(accounts, id, err));
+            PH_TRY((accounts->directory != NULL ? retire_one : ph_mappings_retire)(accounts, id, err));
         }
         PH_TRY(ph_store_mapping_each(accounts->db, id.text, remove_row,
                                      &(struct ending){accounts, .err = err}, err));

@@ -29,7 +29,7 @@ int ph_mappings_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_
 int ph_mappings_forget_replaced(struct ph_accounts *accounts, struct ph_bytes address,
                                 struct ph_error *err) PH_MUST_USE;
 /* Ends ID and removes the mappings that lead to it. An alias or a group that is left without a target ends too. */
-int ph_mappings_end(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
+int ph_mappings_retire(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
 /* Ends the aliases and groups of DOMAIN, which has no users, and the mappings that lead to any of its addresses. It can be repeated. */
 int ph_mappings_remove_domain(struct ph_accounts *accounts, struct ph_bytes domain,
                               struct ph_error *err) PH_MUST_USE;

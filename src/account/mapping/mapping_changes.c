@@ -269,8 +269,8 @@ static int prepare_for_james(struct ph_accounts *accounts, const struct ph_mappi
 }
 
 /* Removes the exemptions of users once the domain SOURCE has no catch-all left. */
-static int end_exemptions(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
-                          struct ph_error *err)
+static int remove_exemptions(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
+                             struct ph_error *err)
 {
     struct ph_bytes rest;
     struct ph_mapping mapping = {.source = source};
@@ -341,11 +341,11 @@ static void settle(struct ph_accounts *accounts, struct ph_bytes address, struct
 }
 
 /* An alias or a group can lose its last target unnoticed, if that ends in another datacenter or with its user. */
-static int end_if_vacant(struct ph_accounts *accounts, struct ph_id source, struct ph_error *err)
+static int retire_if_vacant(struct ph_accounts *accounts, struct ph_id source, struct ph_error *err)
 {
     bool is_vacant = false;
     PH_TRY(ph_mapping_is_vacant(accounts, source, &is_vacant, err));
-    return is_vacant ? ph_mappings_end(accounts, source, err) : PH_OK;
+    return is_vacant ? ph_mappings_retire(accounts, source, err) : PH_OK;
 }
 
 static int refuse_duplicate(struct ph_error *err)
@@ -372,7 +372,7 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
         return refuse_duplicate(err);
     }
     if (census.is_hollow && !ph_id_is_set(given.source_id)) {
-        PH_TRY(end_if_vacant(accounts, ph_user_id(accounts, canonical.source), err));
+        PH_TRY(retire_if_vacant(accounts, ph_user_id(accounts, canonical.source), err));
     }
     take_ids(accounts, &given, &canonical);
     if (given.type == PH_MAPPING_FORWARD &&
@@ -530,13 +530,13 @@ static int remove_mapping(struct survey *survey, struct ph_error *err)
     PH_TRY(survey_before_ending(survey, err));
     if (survey->has_other) {
         PH_TRY(remove_one_of_several(survey, err));
-        return is_held ? PH_OK : end_if_vacant(accounts, source, err);
+        return is_held ? PH_OK : retire_if_vacant(accounts, source, err);
     }
     if (survey->text.len == 0) {
         return PH_ENOTFOUND;
     }
     PH_TRY(is_held ? PH_OK : has_other_holder(accounts, &survey->wanted, survey->arena, &is_held, err));
-    PH_TRY(is_held ? PH_OK : ph_mappings_end(accounts, source, err));
+    PH_TRY(is_held ? PH_OK : ph_mappings_retire(accounts, source, err));
     return ph_mapping_set_row(accounts, source, survey->text, false, err);
 }
 
@@ -553,6 +553,6 @@ int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *map
         return result == PH_ENOTFOUND ? ph_fail(err, result, "no such mapping") : result;
     }
     return accounts->is_shared_with_james && is_catch_all(&survey.wanted)
-               ? end_exemptions(accounts, survey.wanted.source, &arena, err)
+               ? remove_exemptions(accounts, survey.wanted.source, &arena, err)
                : PH_OK;
 }

@@ -254,7 +254,7 @@ static int remove_account(const struct ph_account_job *job, json_t *out, bool is
         return PH_OK;
     }
     PH_TRY(is_reused ? ph_account_clear_kind(&everywhere, PH_RECORD_OIDC_SUBJECT) : PH_OK);
-    PH_TRY(ph_id_end(accounts, job->user, job->err));
+    PH_TRY(ph_id_retire(accounts, job->user, job->err));
     const int result = ph_user_remove(accounts, job->user, job->err);
     ph_auth_forget(job->admin->auth, job->user);
     PH_TRY(result == PH_ENOTFOUND && is_repeat ? PH_OK : result);
@@ -349,7 +349,7 @@ static int stop_at_mapping(const struct ph_mapping_row *row, struct ph_arena *ar
 }
 
 /* A restore gives an address an older id, and then adds the user. Ends that id if ROW shows it, and nothing holds it. */
-static int end_unfinished_restore(const struct ph_account_job *job, struct ph_address_row row)
+static int retire_unfinished_restore(const struct ph_account_job *job, struct ph_address_row row)
 {
     struct ph_accounts *accounts = job->admin->accounts;
     if (ph_id_made_us(row.id) >= ph_id_made_us(row.previous) ||
@@ -361,7 +361,7 @@ static int end_unfinished_restore(const struct ph_account_job *job, struct ph_ad
     int result = ph_store_user_check(job->admin->db, row.id, job->err);
     if (result == PH_ENOTFOUND) {
         result = ph_store_mapping_each(job->admin->db, row.id.text, stop_at_mapping, NULL, job->err);
-        result = result == PH_OK ? ph_id_end(accounts, row.id, job->err) : result;
+        result = result == PH_OK ? ph_id_retire(accounts, row.id, job->err) : result;
     }
     (void)ph_db_set_everywhere(was_everywhere);
     return result == 1 ? PH_OK : result;
@@ -382,7 +382,7 @@ int ph_account_prepare_name(const struct ph_account_job *job, struct ph_bytes ad
     if (found != PH_ENOTFOUND) {
         return found;
     }
-    PH_TRY(end_unfinished_restore(job, row));
+    PH_TRY(retire_unfinished_restore(job, row));
     /* Two servers can end one alias at the same time. */
     do {
         row = ph_address_row(states, address);

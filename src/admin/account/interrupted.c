@@ -143,10 +143,12 @@ int ph_interrupted_complete(const struct ph_admin *admin, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(admin->accounts);
     /* While a datacenter does not respond, this fails without writing claims. */
-    PH_TRY(ph_account_states_confirm(states, err));
+    int result = ph_account_states_confirm(states, err);
+    if (result != PH_OK) {
+        return result;
+    }
     PH_LOCAL_ARENA(arena);
     struct commands commands = {.arena = &arena};
-    int result = PH_OK;
     ph_account_state_each(states, PH_ACCOUNT_UNCLAIMED, PH_BYTES(""), add_unclaimed, &commands);
     ph_account_state_each(states, PH_ACCOUNT_REMOVING, PH_BYTES(""), add_removal, &commands);
     for (size_t i = 0; i < commands.list.count; i++) {

@@ -215,7 +215,7 @@ static int add_user(struct reading *r, struct ph_id id)
     const struct ph_person person = {id, ph_bytes_str(user), ph_person_entry(&row)};
     PH_TRY(r->reference != NULL ? translate_id(r, &person) : PH_OK);
     const char *subject = subject_of(r, id);
-    struct ph_buf record = PH_BUF(SIZE_MAX);
+    PH_LOCAL(ph_buf_wipe) struct ph_buf record = PH_BUF(SIZE_MAX);
     json_object_set_new_nocheck(r->users, text_of(r, id.text), json_true());
     ph_user_record_put(&row, &record);
     struct ph_access_item *item = add(r, PH_RECORD_USER, subject, user);
@@ -227,7 +227,6 @@ static int add_user(struct reading *r, struct ph_id id)
         row.password.len > 0 && !ph_bytes_starts(row.password, PH_BYTES(PH_FOREIGN_HASH_NONE));
     item->detail = person.entry.len > 0 ? "in the directory" : has_password ? "" : NULL;
     item->detail = ph_valid_after_holds(r->admin->accounts, &row) ? NULL : item->detail;
-    ph_buf_wipe(&record);
     if (person.entry.len == 0) {
         add(r, PH_ACCOUNT_NAME, subject, user)->value = person.name;
     }

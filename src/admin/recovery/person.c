@@ -98,7 +98,7 @@ static int skip_id(struct ph_id user, void *ctx)
     struct ph_accounts *accounts = s->admin->accounts;
     int result = ph_user_is_current(accounts, user) ? ph_store_user_check(s->admin->db, user, s->err) : PH_OK;
     result = result == PH_ENOTFOUND ? ph_group_check(accounts, ph_user_name(accounts, user), s->err) : result;
-    return result == PH_ENOTFOUND ? ph_id_end(accounts, user, s->err) : result;
+    return result == PH_ENOTFOUND ? ph_id_retire(accounts, user, s->err) : result;
 }
 
 int ph_person_skip_ids(const struct ph_admin *admin, const struct ph_admin *other, struct ph_error *err)

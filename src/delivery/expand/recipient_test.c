@@ -316,7 +316,7 @@ static void nothing_passes_to_the_next_holder_without_a_sweep(void **state)
     add(PH_MAPPING_ALIAS, "alice+bank@example.org", "bob@example.org");
     add(PH_MAPPING_GROUP, "staff@example.org", "alice@example.org");
     const struct ph_id staff = id_of("staff@example.org");
-    assert_int_equal(ph_id_end(accounts, id_of("alice@example.org"), &f.err), PH_OK);
+    assert_int_equal(ph_id_retire(accounts, id_of("alice@example.org"), &f.err), PH_OK);
     add_user("alice@example.org");
     assert_users("alice+bank@example.org", "alice ");
     assert_fails("staff@example.org", PH_ENOTFOUND);

@@ -521,7 +521,7 @@ static int apply_setting(struct setting *setting, const struct ph_access *access
     return PH_OK;
 }
 
-static int end_setting(int result, struct ph_error *err)
+static int report_setting(int result, struct ph_error *err)
 {
     return result == PH_ECONFLICT
                ? ph_fail(err, PH_EBUSY,
@@ -537,7 +537,7 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     struct setting setting = {.mailboxes = mailboxes, .how = how, .rights = rights};
     PH_TRY(begin_setting(&setting, access, user, name, &arena, err));
     PH_TRY(resolve(mailboxes, identifier, user, &arena, &setting.identifier, err));
-    return end_setting(apply_setting(&setting, access, user, &arena, err), err);
+    return report_setting(apply_setting(&setting, access, user, &arena, err), err);
 }
 
 int ph_acl_set_stored(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
@@ -547,7 +547,7 @@ int ph_acl_set_stored(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     PH_LOCAL_ARENA(arena);
     struct setting setting = {.mailboxes = mailboxes, .identifier = stored, .how = how, .rights = rights};
     PH_TRY(begin_setting(&setting, access, user, name, &arena, err));
-    return end_setting(apply_setting(&setting, access, user, &arena, err), err);
+    return report_setting(apply_setting(&setting, access, user, &arena, err), err);
 }
 
 bool ph_acl_is_shared_account(const struct ph_mailboxes *mailboxes, struct ph_id user)

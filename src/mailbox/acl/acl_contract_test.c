@@ -513,7 +513,7 @@ static void rights_and_kept_names_follow_the_id(void **state)
     assert_false(ph_owners_parse(f->all, ID(CAROL), ph_other_users_replace(kept, next.user.text, arena),
                                  arena, &owner, &name));
 
-    assert_int_equal(ph_id_end(f->accounts, ID(BOB), &f->err), PH_OK);
+    assert_int_equal(ph_id_retire(f->accounts, ID(BOB), &f->err), PH_OK);
     ph_mailboxes_forget_user(f->all, ID(BOB));
     expect_identifiers(f, ALICE " ");
     expect_shared(f, &f->bob, "");

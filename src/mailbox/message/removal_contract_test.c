@@ -144,7 +144,7 @@ static void mail_follows_an_id_until_it_ends(void **state)
     assert_int_equal(ph_test_mail_list(&f->mail, ALICE, "INBOX", NULL, 0), 2);
     assert_int_equal(ph_test_mail_list(&f->mail, next, "INBOX", NULL, 0), 1);
 
-    assert_int_equal(ph_id_end(f->accounts, alice, &f->err), PH_OK);
+    assert_int_equal(ph_id_retire(f->accounts, alice, &f->err), PH_OK);
     assert_int_equal(deliver(f, ALICE), PH_EUNAVAILABLE);
     assert_int_equal(deliver(f, VAULT), PH_EUNAVAILABLE);
     assert_non_null(strstr(f->err.text, "bob@example.org"));

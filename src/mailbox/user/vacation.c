@@ -221,7 +221,6 @@ static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_id user, const
     ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
                              user.text);
     const int result = ph_db_apply(mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
     return result;
 }
@@ -255,9 +254,8 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     }
     PH_TRY(needs_approval(mailboxes, user) && !access->is_copy ? approve(mailboxes, user, vacation, err)
                                                                : PH_OK);
-    struct ph_arena arena;
+    PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
-    ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     put(&plan, user, "/enabled", PH_BYTES("1"), vacation->is_enabled);
     put_ms(&plan, user, "/from", vacation->from_ms);

@@ -91,6 +91,7 @@ static int write_new_addresses(struct lists *l, int64_t now_ms)
     PH_LOCAL_BUF(list, SIZE_MAX);
     PH_TRY(
         ph_flat_rows_index(&rows, ph_buf_view(&l->tables[index]), table.types, table.key_count, l->m->err));
+    PH_LOCAL(ph_account_states_free)
     struct ph_account_states *states = ph_account_states_new(NULL, l->m->target->clock);
     ph_annotations_add_states(&rows, states);
     for (size_t i = 0; i < rows.list.count; i++) {
@@ -103,7 +104,6 @@ static int write_new_addresses(struct lists *l, int64_t now_ms)
             ph_buf_bytes(&list, rows.list.items[i]);
         }
     }
-    ph_account_states_free(&states);
     table.only_adds = true;
     return list.len > 0 ? ph_table_sync(l->m, &table, NULL, now_ms, ph_buf_view(&list)) : PH_OK;
 }

@@ -6,7 +6,7 @@
 #include "mailbox/acl/group_rights.h"
 #include "upgrade/ids/ids.h"
 
-static int end_if_empty(const struct ph_upgrade_ids *ids, struct ph_id group, struct ph_error *err)
+static int retire_if_empty(const struct ph_upgrade_ids *ids, struct ph_id group, struct ph_error *err)
 {
     const struct ph_admin *admin = ids->upgrade->admin;
     PH_LOCAL_ARENA(arena);
@@ -21,7 +21,7 @@ static int end_if_empty(const struct ph_upgrade_ids *ids, struct ph_id group, st
                    ids->has_directory ? "the group %s has rights but no members, unless the directory has it"
                                       : "the group %s has no members, so its rights have ended",
                    ph_arena_strdup(&arena, address));
-    return ids->has_directory ? PH_OK : ph_id_end(admin->accounts, group, err);
+    return ids->has_directory ? PH_OK : ph_id_retire(admin->accounts, group, err);
 }
 
 static void note_owner(struct ph_id user, void *ctx)
@@ -42,13 +42,14 @@ int ph_upgrade_end_empty_groups(const struct ph_upgrade_ids *ids, struct ph_erro
          one = one->next) {
         bool has_rights = false;
         PH_TRY(ph_granted_group_owners(admin->mailboxes, one->group, note_owner, &has_rights, err));
-        PH_TRY(has_rights ? end_if_empty(ids, one->group, err) : PH_OK);
+        PH_TRY(has_rights ? retire_if_empty(ids, one->group, err) : PH_OK);
     }
     for (const struct ph_rule_type *type = ph_rule_types; type < ph_rule_types + PH_RULE_TYPE_COUNT; type++) {
         for (const struct ph_rule *rule = ph_rules_of(admin->accounts, type->kind, PH_BYTES(""), &arena);
              rule != NULL; rule = rule->next) {
-            PH_TRY(ph_bytes_starts(rule->key, PH_BYTES("g:")) ? end_if_empty(ids, ph_term_id(rule->key), err)
-                                                              : PH_OK);
+            PH_TRY(ph_bytes_starts(rule->key, PH_BYTES("g:"))
+                       ? retire_if_empty(ids, ph_term_id(rule->key), err)
+                       : PH_OK);
         }
     }
     return PH_OK;

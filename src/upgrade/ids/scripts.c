@@ -47,11 +47,10 @@ static int convert_script(const struct ph_upgrade_ids *ids, struct ph_id user,
     const struct lookup lookup = {ids, &result, err};
     const struct ph_script_binding binding = {info->stored_us, ph_mailboxes_separator(mailboxes), holder_then,
                                               &lookup};
-    struct ph_sieve_script *script = NULL;
+    PH_LOCAL(ph_sieve_script_unref) struct ph_sieve_script *script = NULL;
     struct ph_sieve_diagnostic diagnostic;
     (void)!ph_sieve_compile(content, &script, &diagnostic);
     references = ph_script_ids_for(&binding, script, &arena);
-    ph_sieve_script_unref(&script);
     PH_TRY(result);
     return ph_scripts_put(mailboxes, &server, user, info->name, content, references, NULL, err);
 }

@@ -25,7 +25,7 @@ WRAP(bool, ph_epoch_allows, struct ph_account_states *states, struct ph_id user,
            REAL(ph_epoch_allows)(states, user, kind, item);
 }
 
-WRAP(int, ph_id_end, struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
+WRAP(int, ph_id_retire, struct ph_accounts *accounts, struct ph_id id, struct ph_error *err)
 {
-    return strcmp(sim_settings.bug, "reused-ids") == 0 ? PH_OK : REAL(ph_id_end)(accounts, id, err);
+    return strcmp(sim_settings.bug, "reused-ids") == 0 ? PH_OK : REAL(ph_id_retire)(accounts, id, err);
 }

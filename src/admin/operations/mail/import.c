@@ -519,7 +519,7 @@ static int purge_if_ended(struct ph_operation *op, struct ph_id id)
     if (!ph_account_has_ended(op->admin, id)) {
         return PH_OK;
     }
-    PH_TRY(ph_mappings_end(op->admin->accounts, id, op->err));
+    PH_TRY(ph_mappings_retire(op->admin->accounts, id, op->err));
     const int result = ph_account_purge(&job);
     return result == PH_EDENIED && ph_store_user_check(op->admin->db, id, NULL) == PH_ENOTFOUND ? PH_OK
                                                                                                 : result;
