@@ -332,7 +332,8 @@ static struct ph_state_change row_change(struct ph_accounts *accounts, struct ph
     return (struct ph_state_change){PH_ACCOUNT_ADDRESS, address, ph_address_row_format(row, arena)};
 }
 
-static struct ph_state_change end_of(struct ph_accounts *accounts, struct ph_id id, struct ph_arena *arena)
+static struct ph_state_change retirement(struct ph_accounts *accounts, struct ph_id id,
+                                         struct ph_arena *arena)
 {
     const struct ph_bytes address = ph_user_name(accounts, id);
     return row_change(accounts, address, ph_id_new(accounts, address, arena), id, arena);
@@ -344,7 +345,7 @@ int ph_id_retire(struct ph_accounts *accounts, struct ph_id id, struct ph_error 
         return PH_OK;
     }
     PH_LOCAL_ARENA(arena);
-    const struct ph_state_change change = end_of(accounts, id, &arena);
+    const struct ph_state_change change = retirement(accounts, id, &arena);
     return ph_account_states_set(accounts->states, &change, 1, err);
 }
 
@@ -399,7 +400,7 @@ static int decide_end(void *ctx, struct ph_state_change *out_change, struct ph_e
         return PH_OK;
     }
     PH_TRY(check_rows(accounts, end->id, end->arena, err));
-    *out_change = end_of(accounts, end->id, end->arena);
+    *out_change = retirement(accounts, end->id, end->arena);
     return 1;
 }
 
@@ -412,7 +413,10 @@ int ph_id_retire_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct
     int result = PH_EBUSY;
     for (unsigned attempt = 0; result == PH_EBUSY && attempt < 2; attempt++) {
         struct unclaimed_end end = {accounts, id, &arena};
-        PH_TRY(ph_account_states_poll(accounts->states, err));
+        const int polled = ph_account_states_poll(accounts->states, err);
+        if (polled != PH_OK) {
+            return polled;
+        }
         end.outer_deadline_us = ph_db_set_lease(&end.deadline_us);
         result = ph_account_state_update(accounts->states, decide_end, &end, err);
         (void)ph_db_set_lease(end.outer_deadline_us);

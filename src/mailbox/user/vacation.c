@@ -221,6 +221,7 @@ static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_id user, const
     ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
                              user.text);
     const int result = ph_db_apply(mailboxes->db, &plan, err);
+    ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
     return result;
 }
@@ -272,7 +273,6 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     ph_account_announce_with(ph_mailboxes_account_states(mailboxes), &plan, PH_ACCOUNT_VACATION_CHANGED,
                              user.text);
     result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
-    ph_arena_fini(&arena);
     forget_list(mailboxes->vacations);
     return result;
 }
