@@ -93,14 +93,14 @@ def add_users(server: Server, users: list[User]) -> None:
     lines = {"user": [f"{user.address}:{{SHA256}}{digest}" for user in users], "alias": [f"{user.alias} {user.address}" for user in users]}
     for kind, text in lines.items():
         server.cli(kind, "import", "-", stdin="\n".join([*text, ""]).encode(), timeout=COMMAND_SECONDS)
-    place = server.address("lmtp", "none")
+    host, port = server.address("lmtp", "none")
 
     def deliver(start: int) -> None:
         group = users[start : start + RECIPIENTS]
         messages = [(f"for {user.name}.", [user.address]) for user in group]
         if everyone := [user.address for user in group if not user.gets_copies]:
             messages += [(f"number {start}-{number}", everyone) for number in range(1, MESSAGES)]
-        with smtplib.LMTP(*place, local_hostname="client.example.net", timeout=600) as client:
+        with smtplib.LMTP(host, port, local_hostname="client.example.net", timeout=600) as client:
             client.ehlo()
             for subject, recipients in messages:
                 client.send(f"MAIL FROM:<{SENDER}>\r\n" + "".join(f"RCPT TO:<{one}>\r\n" for one in recipients) + "DATA\r\n")
@@ -229,7 +229,7 @@ def upgrade(server: Server) -> tuple[str, str]:
     peak_kib = 0
     before = os.times()
     with tempfile.TemporaryFile("w+") as output:
-        command = [server.binary, "--config", server.config_path, "schema", "upgrade"]
+        command = [str(server.binary), "--config", str(server.config_path), "schema", "upgrade"]
         with subprocess.Popen(command, stdout=output, stderr=output) as process:
             while process.poll() is None:
                 status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
