@@ -226,3 +226,12 @@ def test_the_remedy_for_a_damaged_hash_does_not_name_the_next_holder(site):
     assert site.login(NEW) == logins.DENIED
     with repairing(site.server, "password-hash", NEW):
         site.server.user_passwd(NEW, PASSWORD)
+
+
+@pytest.mark.parametrize("first, second, remedy", [((), ("--no-alias",), "alias remove"), (("--no-alias",), (), "alias add")])
+def test_a_finished_rename_is_repeated_only_with_the_same_outcome(site, first, second, remedy):
+    site.add(OLD)
+    for _ in range(2):
+        site.run("user", "rename", OLD, NEW, *first)
+    assert remedy in site.refusal("user", "rename", OLD, NEW, *second, "--dry-run")
+    assert remedy in site.refusal("user", "rename", OLD, NEW, *second)

@@ -16,6 +16,27 @@
 
 enum { USERS_PER_CLAIM = 50 };
 
+static int stop_at_alias(const struct ph_mapping *mapping, void *ctx)
+{
+    const struct ph_id *user = ctx;
+    return mapping->type == PH_MAPPING_ALIAS && ph_id_eq(mapping->target_id, *user) ? 1 : PH_OK;
+}
+
+/* Repeating a finished rename changes nothing, so it cannot succeed with another wish for the old address. */
+static int check_repeat(const struct ph_admin *admin, const struct ph_user_renaming *names,
+                        bool keeps_old_address, struct ph_error *err)
+{
+    struct ph_id user = ph_user_id(admin->accounts, names->to);
+    ph_mapping_uncache(admin->accounts, names->from);
+    const int has_alias = ph_mapping_list(admin->accounts, names->from, stop_at_alias, &user, err);
+    if (has_alias < 0 || (has_alias == 1) == keeps_old_address) {
+        return has_alias < 0 ? has_alias : PH_OK;
+    }
+    return ph_fail(err, PH_ECONFLICT, "the user is already renamed, and the old address is %s",
+                   keeps_old_address ? "not their alias: use `alias add`"
+                                     : "their alias: use `alias remove`");
+}
+
 /* Returns 1 if the account that gave up the old name has the new one. */
 static int check_done(const struct ph_admin *admin, const struct ph_user_renaming *names,
                       struct ph_error *err)
@@ -55,11 +76,12 @@ static int check(const struct ph_admin *admin, struct ph_id user, struct ph_byte
 }
 
 int ph_user_rename_check(const struct ph_admin *admin, struct ph_bytes from, struct ph_bytes to,
-                         struct ph_error *err)
+                         bool keeps_old_address, struct ph_error *err)
 {
-    const int is_done = check_done(admin, &(struct ph_user_renaming){from, to}, err);
+    const struct ph_user_renaming names = {from, to};
+    const int is_done = check_done(admin, &names, err);
     if (is_done != 0) {
-        return is_done == 1 ? PH_OK : is_done;
+        return is_done == 1 ? check_repeat(admin, &names, keeps_old_address, err) : is_done;
     }
     return check(admin, ph_user_id(admin->accounts, from), to, err);
 }
@@ -84,7 +106,9 @@ static int rename_user(struct renaming *r, const struct ph_user_renaming *names)
     PH_TRY(ph_interrupted_settle_name(&job, names->to));
     const int is_done = check_done(admin, names, r->err);
     if (is_done != 0) {
-        return is_done == 1 ? PH_OK : is_done;
+        return is_done != 1      ? is_done
+               : names->is_exact ? check_repeat(admin, names, r->keeps_old_addresses, r->err)
+                                 : PH_OK;
     }
     const struct ph_id user = ph_user_id(admin->accounts, names->from);
     PH_TRY(check(admin, user, names->to, r->err));
@@ -140,5 +164,6 @@ int ph_user_rename(const struct ph_admin *admin, struct ph_bytes from, struct ph
                    bool keeps_old_address, struct ph_error *err)
 {
     size_t done = 0;
-    return ph_users_rename(admin, &(struct ph_user_renaming){from, to}, 1, keeps_old_address, &done, err);
+    return ph_users_rename(admin, &(struct ph_user_renaming){from, to, true}, 1, keeps_old_address, &done,
+                           err);
 }

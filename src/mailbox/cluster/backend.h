@@ -46,6 +46,7 @@ struct ph_cluster {
 struct ph_cluster_view {
     uint64_t foreign_us; /* real time: when another node got its last MODSEQ, or later */
     uint64_t loaded_us;  /* real time: when the last read of the list began */
+    uint64_t first_uid;  /* the UID counter before the first read */
     bool is_settled;     /* during that read, no write was in flight that the counter does not show */
     uint64_t noted;      /* the counter at which the STATUS counts were stored */
     uint64_t noted_us;   /* monotonic: when they were stored */

@@ -23,9 +23,6 @@ static int look(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, u
     if (result == PH_OK) {
         result = ph_store_modseq_look(mailboxes->db, mailbox, out_modseq, out_given_us, err);
     }
-    if (ph_real_us(mailboxes->clock) < *out_given_us + MOSTLY_SETTLED_US) {
-        *out_uid = 0; /* its message may be in flight, so UIDNEXT must not pass it */
-    }
     return result;
 }
 
@@ -59,6 +56,7 @@ static int load(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t m
     struct ph_view_read loaded = {.list = NULL};
     uint64_t begun_us = ph_real_us(mailboxes->clock);
     uint64_t uid = 0;
+    uint64_t first_uid = state->first_uid;
     uint64_t given_us = state->foreign_us;
     bool was_ready = view->state == PH_VIEW_READY;
     uint32_t known_uid = was_ready ? view->uid_next - 1 : 0;
@@ -68,7 +66,9 @@ static int load(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t m
                      ? PH_OK
                      : mailboxes->backend->prepare_mailbox(mailboxes, &view->mailbox, err);
     if (result == PH_OK && !was_ready) {
-        result = look(mailboxes, &view->mailbox, &uid, &modseq, &given_us, err);
+        result = look(mailboxes, &view->mailbox, &first_uid, &modseq, &given_us, err);
+        /* While its message may be in flight, UIDNEXT must not pass it. */
+        uid = ph_real_us(mailboxes->clock) < given_us + MOSTLY_SETTLED_US ? 0 : first_uid;
     }
     if (result == PH_OK) {
         result = was_ready ? ph_cluster_view_read(mailboxes, view, known_uid, &loaded, err)
@@ -76,11 +76,13 @@ static int load(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t m
                                        begun_us >= given_us + PH_VIEW_SETTLED_US, &loaded, err);
     }
     if (result == PH_OK && was_ready && !loaded.is_holding && begun_us >= given_us + PH_VIEW_SETTLED_US) {
+        uid = first_uid;
         result = ph_cluster_view_pass_expunged(mailboxes, view, known_uid, &loaded, err);
     }
     pthread_mutex_lock(&view->lock);
     if (result == PH_OK) {
         ph_view_take_loaded(view, &loaded, uid, modseq);
+        state->first_uid = first_uid;
         state->loaded_us = begun_us;
         state->foreign_us = given_us;
         view->is_doubtful = loaded.is_holding;

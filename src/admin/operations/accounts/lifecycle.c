@@ -397,7 +397,7 @@ int ph_op_user_rename(struct ph_operation *op)
     }
     PH_TRY(ph_op_report_rename(op, from, to, !keeps_old_address));
     if (is_dry) {
-        return ph_user_rename_check(op->admin, from, to, op->err);
+        return ph_user_rename_check(op->admin, from, to, keeps_old_address, op->err);
     }
     const char *postmaster = !keeps_old_address ? ph_op_postmaster_address(op, user) : NULL;
     PH_TRY(ph_op_rename_with_warning(op, from, to, keeps_old_address));
