@@ -311,6 +311,16 @@ def test_a_restore_revives_nothing_that_the_removal_of_a_renamed_user_has_left(s
     assert site.receive(ANN) == site.receive(BOB) == 250 and site.inbox(ANN) == site.inbox(BOB) == ["hello"]
 
 
+def test_a_restore_revives_no_role_that_has_outlasted_its_user(site):
+    site.run("policy", "set", "all", "limit-per-day", "1000")
+    site.run("admin", "add", ANN, "--role", "administrator")
+    site.run("backup", site.backups / "before")
+    with without_the_sweep(site, only_rights=True):
+        site.server.user_remove(ANN)
+    site.run("restore", site.backups / "before", "--user", ANN)
+    assert ANN not in site.run("admin", "list")
+
+
 def test_a_restore_approves_nothing(site):
     site.run("mailbox", "create", ANN, "Plans")
     site.run("mailbox", "grant", ANN, "Plans", BOB, "lr")

@@ -302,6 +302,11 @@ class Model:
         rules = [one for one in rules if one.is_sure and one.target != "none" and not self.is_stale(one)]
         return {one.target: one.author for one in rules if one.target in self.required(one.target)}
 
+    def has_orphaned_journal(self, address):
+        """Without the sweep, the site's setting for a domain outlasts its user. It replaces that for `all`, and its copies are held."""
+        wanted = "journal", domain_of(address), "site", "removal"
+        return not self.has_sweep and any((one.kind, one.source, one.author, one.ended) == wanted for one in self.edges)
+
     # ---- Mappings and rules ----
 
     def end(self, edges, reason):

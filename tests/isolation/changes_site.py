@@ -23,6 +23,7 @@ from support.self_service import Page
 from support.site import SLOW, STRANGER, Site, letter
 
 TAG = re.compile(r"\bmark-\d+\b")
+HELD_COPY = "held"  # stands for the queue, as the holder of a copy for a journal that was removed
 
 
 class ProbedSite(RecordProbes, Site):
@@ -184,6 +185,10 @@ class ProbedSite(RecordProbes, Site):
         while self.relay.messages:
             _, recipient, text = self.relay.messages.pop()
             copies.append((recipient, text.decode()))
+        for key, one in self.queued("held").items() if not self.model.has_sweep else []:
+            if one["hold"] == "journal" and "was removed" in one["holdReason"] and key not in self.read:
+                self.read.add(key)
+                copies.append((HELD_COPY, str(self.host.get(f"/mailQueues/outgoing/mails/{key}"))))
         for holder, text in copies:
             for tag in TAG.findall(text) if holder not in (STRANGER, SLOW) else []:
                 self.holders.setdefault(tag, set()).add(holder)
@@ -206,6 +211,7 @@ class ProbedSite(RecordProbes, Site):
     def judge(self, address, holders):
         """Compares the HOLDERS of a message for ADDRESS with the model. The kind is the smallest change of the model that explains one."""
         model, required = self.model, self.model.required(address)
+        is_copy_held, holders = HELD_COPY in holders, holders - {HELD_COPY}
         excuses = {"mail-banned": {"ignores_bans": True}, "mail-restored": {"extra": lambda edge: edge.is_in_restore},
                    "mail-ended": {"extra": lambda edge: True, "ignores_bans": True}}
         for holder in sorted(holders - model.possible(address)):
@@ -214,5 +220,5 @@ class ProbedSite(RecordProbes, Site):
         for holder in sorted(required - holders):
             self.report("mail-lost", holder, f"{holder} does not get the mail for {address}")
         for holder, author in model.journals(address).items() if required & holders else []:
-            if holder not in holders:
+            if holder not in holders and not (is_copy_held and model.has_orphaned_journal(address)):
                 self.report(f"journal-of-{author}", holder, f"{holder} gets no copy of the mail for {address}")

@@ -170,6 +170,7 @@ static void before_audit(void)
          server = (server + 1) % (unsigned)sim_settings.servers) {
         replace_person(server, address_of(strsep(&rest, " ")));
     }
+    sim_kinds_remove_late_routes();
     must_run("user remove " SIM_PAL, NULL);
     must_run("user remove " SIM_FAN, NULL);
 }

@@ -295,6 +295,21 @@ static void await_interrupted_flags(const struct account *account)
     }
 }
 
+/* The first read of an account creates its default folder, which may still be on its way to SERVER. */
+static bool read_jmap(const struct account *account, unsigned server, const struct view *first,
+                      struct view *out_view)
+{
+    if (!read_account(account, &sim_jmap, server, out_view)) {
+        return false;
+    }
+    if (sim_settings.default_folders == 0 || server % SIM_DATACENTERS == 0 ||
+        strcmp(without(first->folders, out_view->folders), " Trash") != 0) {
+        return true;
+    }
+    sim_sleep(SIM_GRACE);
+    return read_account(account, &sim_jmap, server, out_view);
+}
+
 /* A message that is marked \Deleted but not expunged is in IMAP, POP3 and the quota. JMAP must hide it (RFC 8621 section 4.1.1). */
 static void audit_account(const struct account *account)
 {
@@ -304,8 +319,7 @@ static void audit_account(const struct account *account)
         struct view jmap;
         struct view pop3;
         struct view imap = {"", "", "", "", ""};
-        if (!read_account(account, &sim_jmap, server, &jmap) ||
-            !read_account(account, &sim_pop3, server, &pop3) ||
+        if (!read_jmap(account, server, &first, &jmap) || !read_account(account, &sim_pop3, server, &pop3) ||
             (sim_has_imap() && !read_account(account, &sim_imap, server, &imap))) {
             return;
         }

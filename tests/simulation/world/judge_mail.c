@@ -52,10 +52,43 @@ static void add_person(struct sim_recipients *to, sim_set person, const struct s
     to->forwarders |= sends_on ? person : 0;
 }
 
+/* Reports whether an `alias remove` has certainly undone ADDED before ORIGIN. */
+static bool is_undone(const struct sim_effect *added, const struct sim_event *origin)
+{
+    for (size_t i = 0; i < sim_history.effects.count; i++) {
+        const struct sim_effect *effect = &sim_history.effects.items[i];
+        const struct sim_event *event = effect->event;
+        if (effect->variable == SIM_TARGET_OF && effect->value == SIM_OFF && event->outcome == SIM_DONE &&
+            strcmp(effect->key, added->key) == 0 && strcmp(event->name, added->event->name) == 0 &&
+            sim_is_before(added->event, event) && event->in_force <= origin->start) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The target of an alias may be the alias that a rename has left. Returns the people whom that stood for when ADDED was made. */
+static sim_set people_behind(const struct sim_effect *added, const struct sim_event *origin)
+{
+    const struct sim_event *event = added->event;
+    sim_set people = 0;
+    if (added->value != SIM_ON || !event->may_name_nobody || strcmp(event->name, added->key) == 0 ||
+        event->start > (origin->outcome == SIM_UNKNOWN ? origin->in_force : origin->end) ||
+        is_undone(added, origin)) {
+        return 0;
+    }
+    for (sim_set left = ~(SIM_NOBODY | SIM_OUTSIDE); left != 0;) {
+        const sim_set person = sim_take(&left);
+        people |= (sim_values(SIM_TARGET_OF, event->name, person, event) & SIM_ON) != 0 ? person : 0;
+    }
+    return people;
+}
+
 static void add_address(struct sim_recipients *to, const char *name, const struct sim_event *origin)
 {
     const sim_set holders = sim_values(SIM_HOLDER, name, 0, origin);
     sim_set targets = 0;
+    sim_set indirect = 0;
     to->is_certain &= sim_is_one(holders);
     for (size_t i = 0; i < sim_history.effects.count; i++) {
         const struct sim_effect *effect = &sim_history.effects.items[i];
@@ -65,12 +98,13 @@ static void add_address(struct sim_recipients *to, const char *name, const struc
             continue;
         }
         targets |= event->people;
+        indirect |= people_behind(effect, origin);
     }
-    for (sim_set left = (holders | targets) & ~SIM_NOBODY; left != 0;) {
+    for (sim_set left = (holders | targets | indirect) & ~SIM_NOBODY; left != 0;) {
         const sim_set person = sim_take(&left);
         const sim_set is_target =
             (holders & person) != 0 ? SIM_ON : sim_values(SIM_TARGET_OF, name, person, origin);
-        if (is_target != SIM_OFF) {
+        if (is_target != SIM_OFF || (indirect & person) != 0) {
             to->is_certain &= is_target == SIM_ON && (holders == person || holders == SIM_NOBODY);
             add_person(to, person, origin);
         }

@@ -334,6 +334,17 @@ void sim_kinds_make(unsigned server, const char *address, const char *names)
     }
 }
 
+void sim_kinds_remove_late_routes(void)
+{
+    sim_history_resolve();
+    for (size_t i = 0; i < items.count; i++) {
+        const struct sim_event *event = items.items[i].event;
+        if (strcmp(items.items[i].kind->name, "route") == 0 && event->may_name_nobody) {
+            (void)sim_admin(0, sim_printf("route remove %s", event->name), NULL);
+        }
+    }
+}
+
 void sim_kinds_lock(const struct sim_event *event)
 {
     for (const struct kind *kind = kinds; kind < kinds + KIND_COUNT; kind++) {
@@ -442,9 +453,27 @@ static void judge_kind(const struct sim_inspection *one, size_t index)
     }
 }
 
+/* A handover succeeds whether or not an address has a user, so it may precede an addition that overlaps it. */
+static bool may_precede_user(const struct sim_event *handover)
+{
+    const struct sim_event *event;
+    for (size_t i = 0; (event = sim_event_at(i)) != NULL; i++) {
+        if (event->adds_person && event->people == handover->people && event->in_force > handover->start) {
+            return handover->may_name_nobody;
+        }
+    }
+    return false;
+}
+
 void sim_judge_kinds(void)
 {
     sim_history_resolve();
+    for (size_t i = 0; i < sim_history.effects.count; i++) {
+        struct sim_effect *effect = &sim_history.effects.items[i];
+        effect->is_possible_only |= effect->variable == SIM_SETTING && effect->value == SIM_ON &&
+                                    sim_starts(effect->event->text, "domain set " SIM_KINDS_DOMAIN) &&
+                                    may_precede_user(effect->event);
+    }
     for (size_t i = 0; i < items.count; i++) {
         if ((items.items[i].kind->traits & BY_ADDRESS) != 0 && items.items[i].event->may_name_nobody) {
             items.items[i].event->people = ~(SIM_NOBODY | SIM_OUTSIDE);

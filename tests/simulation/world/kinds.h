@@ -20,6 +20,8 @@ void sim_kinds_make(unsigned server, const char *address, const char *names);
 /* Declare that EVENT starts an epoch of its people, or approves what that holds. */
 void sim_kinds_lock(const struct sim_event *event);
 void sim_kinds_review(const struct sim_event *event);
+/* Removes each route that came after its user had gone, and so belongs to the free address. */
+void sim_kinds_remove_late_routes(void);
 
 struct sim_inspection;
 /* Observes every kind. BEFORE_RENAME may be NULL; all that it has found must be found again. Returns NULL if there is no such user. */

@@ -520,7 +520,10 @@ static int purge_if_ended(struct ph_operation *op, struct ph_id id)
         return PH_OK;
     }
     PH_TRY(ph_mappings_retire(op->admin->accounts, id, op->err));
-    const int result = ph_account_purge(&job);
+    /* On SQLite, a purge takes the settings only with the user's row. */
+    int result =
+        ph_db_traits(op->admin->db)->is_local ? ph_account_clear(&job, PH_ACCOUNT_REMOVE, NULL) : PH_OK;
+    result = result == PH_OK || result == PH_EDENIED ? ph_account_purge(&job) : result;
     return result == PH_EDENIED && ph_store_user_check(op->admin->db, id, NULL) == PH_ENOTFOUND ? PH_OK
                                                                                                 : result;
 }
