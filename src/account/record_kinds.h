@@ -67,9 +67,9 @@ enum ph_account_event {
 /* What every server does when it learns of a change of a state. */
 enum ph_state_effect {
     PH_CLEARS_CACHES = 1 << 0,
-    PH_SUSPENDS = 1 << 1,      /* verified passwords are forgotten when the state ends */
-    PH_ENDS_SESSIONS = 1 << 2, /* when the state is set */
-    PH_IS_KEPT = 1 << 3,       /* replaced values stay in memory, so that readers can borrow them */
+    PH_SUSPENDS = 1 << 1,           /* verified passwords are forgotten when the state ends */
+    PH_ENDS_SESSIONS = 1 << 2,      /* when the state is set */
+    PH_IS_KEPT = 1 << 3,            /* replaced values stay in memory, so that readers can borrow them */
     PH_IS_ANNOUNCED = 1 << 4,       /* it has no row, and only says that other data has changed */
     PH_IS_EVERYWHERE = 1 << 5,      /* a change waits for a quorum of every datacenter */
     PH_STAYS_WITH_DOMAIN = 1 << 12, /* `domain rename` does not copy it (admin/account/domain_move.h) */
@@ -112,7 +112,7 @@ struct ph_record_kind {
     struct ph_record_partition partition;
     const char *tables; /* instead of a partition or a letter: those of both engines, in lower case */
     unsigned events;
-    int part_of;         /* the kind whose steps also remove this one, or 0 */
+    int part_of; /* the kind whose steps also remove this one, or 0 */
     enum ph_record_restore restore;
     unsigned effects;
     const char *label;              /* precedes the user's name when `mirror recover` reports a change */
