@@ -201,19 +201,26 @@ def test_a_role_survives_when_its_lone_domain_joins_a_customer(site):
     assert fields(site, "admin", "user", "domains") == [(ann, "a.example,b.example")]
 
 
-@pytest.mark.parametrize("change", ["domain set a.example --customer two", "domain remove a.example --yes\ndomain add a.example"])
+@pytest.mark.parametrize("change", ["domain set a.example --customer two", "domain remove a.example --yes\ndomain add a.example",
+                                    "domain remove a.example --yes"])
 def test_a_role_or_a_token_that_the_sweep_misses_matches_nothing(site, change):
     [bob] = customer(site, "b.example", "bob")
     run_all(site, f"domain add a.example\ndomain set a.example --customer one\nadmin add {bob} --role auditor --domain a.example")
     only, both = client(site.server, "only", domains=["a.example"]), client(site.server, "both", domains=["a.example", "b.example"])
     change_store(site, "CREATE TABLE tokens AS SELECT * FROM admintoken",
                  "CREATE TABLE roles AS SELECT * FROM annotation WHERE key LIKE 'M/%'")
+    site.run("backup", site.backups / "before")
     run_all(site, change)
     change_store(site, "REPLACE INTO admintoken SELECT * FROM tokens", "REPLACE INTO annotation SELECT * FROM roles",
                  "DROP TABLE tokens", "DROP TABLE roles", "COMMIT")
     only.address = both.address = site.server.address("admin", "none")
     assert fields(site, "token", "name", "domains") == [("both", "b.example"), ("only", "(none)")] and site.json("admin", "list") == []
     assert (only.status("GET", "/domains"), both.get("/domains")) == (401, ["b.example"])
+    site.server.stop()
+    site.run("restore", site.backups / "before", "--force", "--keep-revocations")
+    site.server.start()
+    only.address = both.address = site.server.address("admin", "none")
+    assert (only.status("GET", "/domains"), both.get("/domains"), site.json("admin", "list")) == (401, ["b.example"], [])
 
 
 def test_a_domain_moves_whole_and_back(site):

@@ -357,6 +357,26 @@ static const char *name_of_term(const struct reading *r, struct ph_bytes term)
     return text_of(r, term);
 }
 
+/* Returns the VALUE of a role or a token without the domains that have ended, or nothing if all have. IDS is the end of VALUE. */
+static struct ph_bytes without_ended_domains(const struct reading *r, struct ph_bytes value,
+                                             struct ph_bytes ids)
+{
+    const struct ph_bytes names = ph_domain_names(r->admin->accounts, ids, r->arena);
+    if (ph_bytes_eq(names, PH_NO_DOMAINS)) {
+        return PH_BYTES("");
+    }
+    return ph_bytes_str(ph_arena_printf(
+        r->arena, "%s%s", ph_arena_strdup(r->arena, ph_bytes_first(value, value.len - ids.len)),
+        ph_arena_strdup(r->arena, ph_domain_ids(r->admin->accounts, names, r->arena))));
+}
+
+static struct ph_bytes value_of_state(const struct reading *r, struct ph_bytes value)
+{
+    struct ph_bytes ids = value;
+    (void)ph_bytes_next_word(&ids);
+    return r->kind->id == PH_RULE_ADMINISTRATOR ? without_ended_domains(r, value, ids) : value;
+}
+
 static bool has_ended(const struct reading *r, struct ph_bytes subject, struct ph_bytes value)
 {
     uint64_t until_ms = 0;
@@ -448,7 +468,8 @@ static int list_states(struct reading *r)
         const char *subject = subject_of_term(r, first);
         const char *other = first.len < row->key.len ? subject_of_term(r, second) : NULL;
         const char *name = name_of_term(r, first);
-        if (has_ended(r, first, row->value)) {
+        const struct ph_bytes value = value_of_state(r, row->value);
+        if (value.len == 0 || has_ended(r, first, row->value)) {
             continue;
         }
         struct ph_access_item *item =
@@ -457,7 +478,7 @@ static int list_states(struct reading *r)
                     ? name
                     : ph_arena_printf(r->arena, "%s for %s", name, name_of_term(r, second)));
         item->owner = is_hold ? NULL : owner_of(r, subject);
-        item->value = row->value;
+        item->value = value;
         item->place[0] = subject;
         item->place[1] = other;
         item->of = name;
@@ -537,7 +558,11 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
 {
     struct reading *r = ctx;
     const struct ph_id user = ph_id_copy(r->arena, ph_token_user(row->scopes));
-    if ((row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) ||
+    struct ph_bytes scopes = row->scopes;
+    scopes =
+        ph_id_is_set(user) ? scopes : without_ended_domains(r, row->scopes, ph_token_split_domains(&scopes));
+    if (scopes.len == 0 ||
+        (row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) ||
         (ph_id_is_set(user) && ph_token_check_owner(r->admin->accounts, row, NULL) != PH_OK)) {
         return PH_OK;
     }
@@ -548,7 +573,7 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
         item->owner = owner_of(r, subject_of(r, user));
         item->detail = item->name;
     } else {
-        item->value = ph_arena_bytes(r->arena, row->scopes);
+        item->value = scopes;
     }
     return PH_OK;
 }
