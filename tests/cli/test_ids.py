@@ -14,13 +14,14 @@ import sqlite3
 import pytest
 
 from support import lifecycle, logins
+from support.certificates import Authority
 from support.damage import change
 from support.jmap import Jmap
 from support.lifecycle import imap_of, shared
 from support.managesieve import ManageSieve
 from support.problems import repairing
 from support.process import until
-from support.push_service import subscribe
+from support.push_service import PushService, subscribe
 from support.self_service import Page
 from support.sign_in import enrol
 from support.site import PASSWORD, SLOW, STRANGER, Site
@@ -31,9 +32,13 @@ GROUP = "team@example.org"
 
 
 @pytest.fixture
-def site():
+def site(tmp_path):
     with contextlib.ExitStack() as stack:
-        one = Site(stack, {"vault": {"days": 7}, "jmap": {"push": "any"}}, protocols=("smtp", "lmtp"))
+        authority = Authority(tmp_path / "authority")
+        service = stack.enter_context(contextlib.closing(PushService(*authority.issue())))
+        jmap = {"push": "any", "push_ca_file": str(authority.certificate)}
+        one = Site(stack, {"vault": {"days": 7}, "jmap": jmap}, protocols=("smtp", "lmtp"))
+        one.push_service = service
         one.server.domain_add(NEW.split("@")[1])
         yield one
 
@@ -81,7 +86,8 @@ def give_everything(site):
         hold add {OLD} --reason dispute
         route add {OLD} default""")
     with Jmap(jmap.address, OLD, site.app_password(OLD)) as phone:
-        made = subscribe(phone, "https://{}:{}/push".format(*phone.address))  # the server's own port, which ignores it
+        made = subscribe(phone, site.push_service.url("phone"))
+    assert site.push_service.next()[2]["pushSubscriptionId"] == made
     shown = site.json("user", "show", OLD)
     assert shown["push"] == [made]
     unset = {name for name, value in shown.items() if not value}
