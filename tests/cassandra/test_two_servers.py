@@ -236,11 +236,14 @@ def test_a_repair_removes_a_mailbox_that_was_created_after_its_user_was_removed(
     server, user = relayed.server, new_user(relayed.server)
 
     def rows():
-        return [row for table in ("mailbox", "mailboxPathV3") for row in session.execute(f"SELECT * FROM {relayed.keyspace}.{table}")
-                if user in str(row)]
+        return [(table, text) for table in ("mailbox", "mailboxPathV3")
+                for (text,) in session.execute(f"SELECT JSON * FROM {relayed.keyspace}.{table}") if user in text]
 
-    server.cli("mailbox", "create", user, "Early")
-    overtaken(relayed, r"INSERT INTO \w+\.mailbox ", lambda: server.user_remove(user), "mailbox", "create", user, "Late")
+    server.cli("mailbox", "create", user, "Late")
+    late = rows()
+    server.user_remove(user)
+    for table, text in late:  # as a server that was frozen writes them
+        session.execute(f"INSERT INTO {relayed.keyspace}.{table} JSON %s", [text])
     assert rows()
     assert user in [name for _, name in repaired(server)]
     assert rows() == []
