@@ -43,7 +43,7 @@ int ph_id_retire_unclaimed(struct ph_accounts *accounts, struct ph_id id, struct
 /* set_up.c. Records that the store has a domain. */
 void ph_accounts_confirm_set_up(struct ph_accounts *accounts);
 
-/* Of a canonical domain, and of an id that need not be current: PH_OK or PH_ENOTFOUND, from the cache or the store. */
+/* These check a canonical domain, and an id that need not be current: PH_OK or PH_ENOTFOUND, from the cache or the store. */
 int ph_accounts_check_domain(struct ph_accounts *accounts, struct ph_bytes domain,
                              struct ph_error *err) PH_MUST_USE;
 int ph_accounts_check_user(struct ph_accounts *accounts, struct ph_id user, struct ph_error *err) PH_MUST_USE;

@@ -26,7 +26,7 @@ struct ph_legal_hold {
 
 struct ph_bytes ph_hold_subject(struct ph_id user, struct ph_arena *arena);
 struct ph_bytes ph_hold_domain_subject(struct ph_bytes domain, struct ph_arena *arena);
-/* Returns the account of SUBJECT, or nobody if it is a domain. */
+/* Returns the account of SUBJECT, or PH_NO_ID if it is a domain. */
 struct ph_id ph_hold_user(struct ph_bytes subject);
 /* Returns the domain of SUBJECT, or the last name of its account. */
 struct ph_bytes ph_hold_name(struct ph_account_states *states, struct ph_bytes subject);

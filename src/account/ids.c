@@ -349,7 +349,7 @@ int ph_id_retire(struct ph_accounts *accounts, struct ph_id id, struct ph_error 
     return ph_account_states_set(accounts->states, &change, 1, err);
 }
 
-/* Checks that the store has no news in the rows that make ID current. A missing row cannot end an id. */
+/* Checks that the rows that make ID current are unchanged in the store. A missing row cannot end an id. */
 static int check_rows(struct ph_accounts *accounts, struct ph_id id, struct ph_arena *arena,
                       struct ph_error *err)
 {

@@ -520,7 +520,7 @@ static int remove_one_of_several(struct survey *survey, struct ph_error *err)
                                  : apply(survey->accounts, mapping.source_id, survey->text, false, err);
 }
 
-/* The id ends before its last row goes, so that an interruption leaves no rights to the next group of that name. Of two removals
+/* The id ends before its last row goes, so that an interruption leaves no rights to the next group of that name. If two removals run
  * at once, each may see the other's row, so they look again afterwards. */
 static int remove_mapping(struct survey *survey, struct ph_error *err)
 {

@@ -192,7 +192,7 @@ bool ph_mapping_is_forward_text(struct ph_bytes text)
     return ph_bytes_starts(text, ph_bytes_str(types[PH_MAPPING_FORWARD].prefix));
 }
 
-/* James adds and follows forwards without asking for an approval, so beside it only the removal by a lockdown ends them. */
+/* James adds and follows forwards without asking for an approval, so in a shared keyspace only the removal by a lockdown ends them. */
 bool ph_mapping_awaits_review(struct ph_accounts *accounts, struct ph_bytes source, struct ph_bytes text)
 {
     return ph_mapping_is_forward_text(text) && !accounts->is_shared_with_james &&
