@@ -114,7 +114,9 @@ def test_a_recorded_keyspace_is_upgraded_alone_and_after_a_kill_at_each_write(st
     assert settings_of(session, recorded) == {
         "profile": f"lwt-free/{FORMAT}", "shared_with_james": "false", "identity": before["identity"], "holds_used": "true",
         "derived_since": before["finalized"], "derived_complete": "true"}  # fmt: skip
-    assert {row.name for row in session.execute(f"SELECT kind, name FROM {recorded}.accountindex") if row.kind == "user"} == users
+    ids = {row.name for row in session.execute(f"SELECT name FROM {recorded}.user")}
+    assert {row.name for row in session.execute(f"SELECT kind, name FROM {recorded}.accountindex") if row.kind == "user"} == ids
+    assert {line.split()[0] for line in server.cli("user", "list").stdout.decode().splitlines()} == users
     check = server.cli("schema", "check")
     assert check.stdout + check.stderr == b""
 
