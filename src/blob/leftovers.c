@@ -129,8 +129,3 @@ void ph_leftovers_give_back(struct ph_plan *plan)
         }
     }
 }
-
-unsigned ph_leftovers_waiting(struct ph_leftovers *leftovers)
-{
-    return (unsigned)ph_retries_waiting(leftovers->retries);
-}

@@ -44,7 +44,5 @@ void ph_leftovers_unless(struct ph_leftovers *leftovers, struct ph_plan *plan,
 void ph_leftovers_give_back(struct ph_plan *plan);
 /* Now. */
 void ph_leftovers_now(struct ph_leftovers *leftovers, const struct ph_leftover *leftover);
-/* How many wait. */
-unsigned ph_leftovers_waiting(struct ph_leftovers *leftovers);
 
 #endif

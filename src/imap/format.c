@@ -103,16 +103,6 @@ static const struct {
     {PH_FLAG_SEEN, "\\Seen"},         {PH_FLAG_DRAFT, "\\Draft"},     {PH_FLAG_RECENT, "\\Recent"},
 };
 
-const char *ph_imap_flag_name(unsigned flag)
-{
-    for (size_t i = 0; i < sizeof flag_names / sizeof flag_names[0]; i++) {
-        if (flag_names[i].flag == flag) {
-            return flag_names[i].name;
-        }
-    }
-    return NULL;
-}
-
 void ph_imap_put_flags(struct ph_buf *out, unsigned flags, struct ph_bytes keywords)
 {
     const char *blank = "";

@@ -19,8 +19,6 @@ void ph_imap_put_literal(struct ph_buf *out, uint64_t size);
 
 /* "\Seen $Work", no parentheses. FLAGS: of enum ph_flag; KEYWORDS: separated by blanks. */
 void ph_imap_put_flags(struct ph_buf *out, unsigned flags, struct ph_bytes keywords);
-/* "\Seen", of one flag. NULL for what is none. */
-const char *ph_imap_flag_name(unsigned flag);
 
 /* "17-Jul-1996 02:44:25 +0000", with its quotes. */
 void ph_imap_put_date_time(struct ph_buf *out, int64_t unix_ms);

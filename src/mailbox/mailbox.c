@@ -113,7 +113,6 @@ int ph_mailbox_create_for(struct ph_mailboxes *mailboxes, const struct ph_access
 struct listing {
     int (*each)(const struct ph_mailbox *mailbox, void *ctx);
     void *ctx;
-    bool has_inbox;
 };
 
 static int list_other(const struct ph_mailbox_row *row, void *ctx)

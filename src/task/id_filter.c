@@ -40,11 +40,6 @@ void ph_id_filter_fini(struct ph_id_filter *filter)
     filter->words = NULL;
 }
 
-void ph_id_filter_clear(struct ph_id_filter *filter)
-{
-    memset(filter->words, 0, (size_t)((filter->mask + 1) / 8));
-}
-
 void ph_id_filter_add(struct ph_id_filter *filter, const struct ph_uuid *id)
 {
     uint64_t bit;

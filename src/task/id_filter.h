@@ -18,7 +18,6 @@ struct ph_id_filter {
 /* BYTES: rounded up to a power of two. */
 void ph_id_filter_init(struct ph_id_filter *filter, size_t bytes);
 void ph_id_filter_fini(struct ph_id_filter *filter);
-void ph_id_filter_clear(struct ph_id_filter *filter);
 void ph_id_filter_add(struct ph_id_filter *filter, const struct ph_uuid *id);
 /* False: it was not added. */
 bool ph_id_filter_may_have(const struct ph_id_filter *filter, const struct ph_uuid *id);

@@ -30,8 +30,6 @@ static void what_was_added_is_always_found_and_little_else(void **state)
         taken += i % 2 == 1 && may ? 1 : 0;
     }
     assert_true(taken < MEMBERS / 50);
-    ph_id_filter_clear(&filter);
-    assert_false(ph_id_filter_may_have(&filter, &ids[0]));
     ph_id_filter_fini(&filter);
     ph_uuid_gen_fini(&gen);
 }

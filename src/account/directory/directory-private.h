@@ -36,10 +36,6 @@ int ph_directory_search_address(const struct ph_directory_lookup *lookup, const 
 struct ph_ldap_names ph_directory_user_attributes(const struct ph_directory_lookup *lookup,
                                                   struct ph_ldap_names more);
 struct ph_bytes ph_directory_first_value(const struct ph_ldap_entry *entry, const char *attribute);
-/* Returns an entry's canonical address: the name of its account, else the first in a served domain, else the first. Empty if it has
- * none. */
-int ph_directory_address_of(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,
-                            struct ph_bytes *out_address) PH_MUST_USE;
 /* Finds the user whose own address is ADDRESS, or else the users who have it as an alias. Both results may be empty. */
 int ph_directory_find_address(const struct ph_directory_lookup *lookup, struct ph_bytes address,
                               struct ph_directory_user *out_user, struct ph_bytes *out_targets) PH_MUST_USE;

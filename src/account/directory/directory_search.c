@@ -220,9 +220,10 @@ static int check_has_no_mail(const struct ph_directory_lookup *lookup, const str
                      entry->dn, options->mail_attribute);
 }
 
-/* Values have no reliable order (RFC 4511 section 4.1.7), so among several the account keeps its name. */
-int ph_directory_address_of(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,
-                            struct ph_bytes *out_address)
+/* Returns an entry's canonical address: the name of its account, else the first in a served domain, else the first. Empty if it has
+ * none. Values have no reliable order (RFC 4511 section 4.1.7), so among several the account keeps its name. */
+static int address_of(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,
+                      struct ph_bytes *out_address)
 {
     const bool has_mail = ph_directory_first_value(entry, lookup->directory->options.mail_attribute).len > 0;
     struct ph_id linked = {0};
@@ -373,7 +374,7 @@ static int has_successor(const struct ph_directory_lookup *lookup, const struct 
     for (const struct ph_ldap_entry *entry = entries; entry != NULL; entry = entry->next) {
         const bool is_own = ph_bytes_eq(id_of(lookup, entry), user->id);
         struct ph_bytes address;
-        PH_TRY(ph_directory_address_of(lookup, entry, &address));
+        PH_TRY(address_of(lookup, entry, &address));
         is_listed = is_listed || is_own;
         has_rival = has_rival || (!is_own && ph_bytes_eq(address, user->address));
     }
@@ -419,7 +420,7 @@ int ph_directory_add_entry(const struct ph_directory_lookup *lookup, const struc
 {
     struct ph_directory_user user = {
         .id = id_of(lookup, entry), .dn = ph_bytes_str(entry->dn), .is_disabled = is_disabled(lookup, entry)};
-    PH_TRY(ph_directory_address_of(lookup, entry, &user.address));
+    PH_TRY(address_of(lookup, entry, &user.address));
     return ph_directory_add_user(lookup, &user, rows);
 }
 
@@ -457,7 +458,7 @@ static int pick_owner(const struct ph_directory_lookup *lookup, const struct ph_
     for (const struct ph_ldap_entry *entry = entries; entry != NULL && result == PH_OK; entry = entry->next) {
         struct ph_directory_user user = {0};
         struct ph_bytes own;
-        result = ph_directory_address_of(lookup, entry, &own);
+        result = address_of(lookup, entry, &own);
         if (result == PH_OK && ph_bytes_eq(own, address)) {
             result = read_user(lookup, entry, own, &user);
             claims.holder = ph_bytes_eq(user.id, account.id) ? user : claims.holder;
@@ -511,7 +512,7 @@ int ph_directory_find_id(const struct ph_directory_lookup *lookup, struct ph_byt
     *out_user = (struct ph_directory_user){0};
     PH_TRY(search_id(lookup, id, &entry));
     if (entry != NULL && ph_bytes_eq(id_of(lookup, entry), id)) {
-        PH_TRY(ph_directory_address_of(lookup, entry, &address));
+        PH_TRY(address_of(lookup, entry, &address));
     }
     return address.len > 0 ? read_user(lookup, entry, address, out_user) : PH_OK;
 }
@@ -563,6 +564,6 @@ int ph_directory_find_login(const struct ph_directory_lookup *lookup, struct ph_
     }
     result = entries->next != NULL
                  ? fail_ambiguous(lookup, name, OF_LOGIN)
-                 : note_lookup(lookup, name, OF_LOGIN, ph_directory_address_of(lookup, entries, &address));
+                 : note_lookup(lookup, name, OF_LOGIN, address_of(lookup, entries, &address));
     return result == PH_OK && address.len > 0 ? read_user(lookup, entries, address, out_user) : result;
 }

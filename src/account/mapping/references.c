@@ -102,21 +102,25 @@ static int search_targets(struct search *search)
     return result;
 }
 
+/* Returns a search whose TARGETS start with the address of USER. */
+static struct search search_for(struct ph_accounts *accounts, struct ph_id user, char separator,
+                                struct ph_arena *arena, json_t *targets, struct ph_reference **out_first,
+                                struct ph_error *err)
+{
+    const struct ph_bytes address = address_of(accounts, user, arena);
+    *out_first = NULL;
+    if (address.len > 0) {
+        add_name(targets, address);
+    }
+    return (struct search){accounts,          address,    separator,         arena,
+                           .last = out_first, .err = err, .targets = targets};
+}
+
 int ph_references_find(struct ph_accounts *accounts, struct ph_id user, char subaddress_separator,
                        struct ph_arena *arena, struct ph_reference **out_first, struct ph_error *err)
 {
     json_auto_t *targets = json_object();
-    struct search search = {accounts,
-                            address_of(accounts, user, arena),
-                            subaddress_separator,
-                            arena,
-                            .last = out_first,
-                            .err = err,
-                            .targets = targets};
-    *out_first = NULL;
-    if (search.address.len > 0) {
-        add_name(targets, search.address);
-    }
+    struct search search = search_for(accounts, user, subaddress_separator, arena, targets, out_first, err);
     return search_targets(&search);
 }
 
@@ -220,8 +224,9 @@ static int add_domain_aliases(struct search *search)
     return PH_OK;
 }
 
-int ph_references_count_targets(struct ph_accounts *accounts, const struct ph_mapping *mapping,
-                                unsigned *out_count, struct ph_error *err)
+/* Counts the targets of the source of MAPPING, if that is an alias and no catch-all. Otherwise the count is 0. */
+static int count_targets(struct ph_accounts *accounts, const struct ph_mapping *mapping, unsigned *out_count,
+                         struct ph_error *err)
 {
     *out_count = 0;
     return mapping->type == PH_MAPPING_ALIAS && !ph_bytes_starts(mapping->source, PH_BYTES("@"))
@@ -234,17 +239,7 @@ int ph_references_find_all(struct ph_accounts *accounts, struct ph_id user, char
                            struct ph_arena *arena, struct ph_reference **out_first, struct ph_error *err)
 {
     json_auto_t *targets = json_object();
-    struct search search = {accounts,
-                            address_of(accounts, user, arena),
-                            subaddress_separator,
-                            arena,
-                            .last = out_first,
-                            .err = err,
-                            .targets = targets};
-    *out_first = NULL;
-    if (search.address.len > 0) {
-        add_name(targets, search.address);
-    }
+    struct search search = search_for(accounts, user, subaddress_separator, arena, targets, out_first, err);
     json_auto_t *seen = json_object();
     while (json_object_size(targets) > 0) {
         struct ph_reference **found = search.last;
@@ -253,7 +248,7 @@ int ph_references_find_all(struct ph_accounts *accounts, struct ph_id user, char
         json_object_clear(targets);
         for (const struct ph_reference *at = *found; at != NULL; at = at->next) {
             unsigned count = 0;
-            PH_TRY(ph_references_count_targets(accounts, &at->mapping, &count, err));
+            PH_TRY(count_targets(accounts, &at->mapping, &count, err));
             if (count == 1 && !has_name(seen, at->mapping.source)) {
                 add_name(seen, at->mapping.source);
                 add_name(targets, at->mapping.source);
@@ -273,7 +268,7 @@ int ph_references_add_indirect(struct ph_accounts *accounts, struct ph_id user, 
         const struct ph_id source = at->mapping.source_id;
         struct ph_reference *found = NULL;
         unsigned targets = 0;
-        result = ph_references_count_targets(accounts, &at->mapping, &targets, err);
+        result = count_targets(accounts, &at->mapping, &targets, err);
         result = result == PH_OK && targets == 1
                      ? ph_references_find_exact(accounts, source, arena, &found, err)
                      : result;

@@ -33,9 +33,6 @@ int ph_references_find_all(struct ph_accounts *accounts, struct ph_id user, char
 int ph_references_find_domain_aliases(struct ph_accounts *accounts, struct ph_bytes address,
                                       struct ph_arena *arena, struct ph_reference **out_first,
                                       struct ph_error *err) PH_MUST_USE;
-/* Counts the targets of the source of MAPPING, if that is an alias and no catch-all. Otherwise the count is 0. */
-int ph_references_count_targets(struct ph_accounts *accounts, const struct ph_mapping *mapping,
-                                unsigned *out_count, struct ph_error *err) PH_MUST_USE;
 /* Lists the forwards of USER that a lockdown holds, each with its item (account/epoch.h). */
 int ph_forwards_list_held(struct ph_accounts *accounts, struct ph_id user,
                           int (*each)(const struct ph_mapping *forward, struct ph_bytes item, void *ctx),

@@ -28,7 +28,6 @@ struct race {
 static void start(struct ph_s3_client *client, CURLM *multi, struct ph_s3_request *request, CURL *easy,
                   uint64_t left_ms)
 {
-    atomic_fetch_add(&client->requests, 1);
     request->is_running =
         ph_s3_request_begin(client, request, easy, left_ms) && curl_multi_add_handle(multi, easy) == CURLM_OK;
     if (!request->is_running) {
@@ -59,7 +58,6 @@ static void start_hedge(struct ph_s3_client *client, CURLM *multi, struct race *
         hedge->request.before = 0;
     }
     race->hedge = hedge;
-    atomic_fetch_add(&client->retries, 1);
     start(client, multi, &hedge->request, race->spare, left_ms);
 }
 

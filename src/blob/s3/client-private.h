@@ -43,10 +43,7 @@ struct ph_s3_client {
     pthread_mutex_t lock;
     struct ph_cond given_back;
     struct ph_s3_lane *idle;
-    unsigned lanes; /* made and not freed */
-    atomic_uint_fast64_t requests;
-    atomic_uint_fast64_t retries;
-    atomic_uint_fast64_t failures;
+    unsigned lanes;             /* made and not freed */
     atomic_bool has_put_failed; /* the latest one */
 };
 

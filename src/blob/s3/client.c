@@ -100,15 +100,6 @@ void ph_s3_client_free(struct ph_s3_client **client)
     *client = NULL;
 }
 
-void ph_s3_client_stats(const struct ph_s3_client *client, struct ph_s3_stats *out_stats)
-{
-    *out_stats = (struct ph_s3_stats){
-        .requests = atomic_load(&client->requests),
-        .retries = atomic_load(&client->retries),
-        .failures = atomic_load(&client->failures),
-    };
-}
-
 const char *ph_s3_place(const struct ph_s3_client *client)
 {
     return client->place;
@@ -211,7 +202,6 @@ int ph_s3_run(struct ph_s3_client *client, struct ph_s3_request *requests, unsig
                 break;
             }
             ph_sleep_ms(pause);
-            atomic_fetch_add(&client->retries, 1);
             ph_s3_attempt(client, lane, requests, count, until - now - pause);
         }
         give_lane(client, lane);
@@ -223,7 +213,6 @@ int ph_s3_run(struct ph_s3_client *client, struct ph_s3_request *requests, unsig
             *err = requests[i].error;
         }
     }
-    atomic_fetch_add(&client->failures, result == PH_OK || result == PH_ENOTFOUND ? 0 : 1);
     return result;
 }
 

@@ -84,11 +84,4 @@ enum { PH_S3_GETS_MAX = 2 };
 int ph_s3_get_all(struct ph_s3_client *client, struct ph_s3_get *gets, unsigned count,
                   struct ph_error *err) PH_MUST_USE;
 
-struct ph_s3_stats {
-    uint64_t requests;
-    uint64_t retries;
-    uint64_t failures;
-};
-void ph_s3_client_stats(const struct ph_s3_client *client, struct ph_s3_stats *out_stats);
-
 #endif

@@ -283,8 +283,3 @@ void ph_s3_store_close(struct ph_blob_store **store)
         *store = NULL;
     }
 }
-
-void ph_s3_store_stats(const struct ph_blob_store *store, struct ph_s3_stats *out_stats)
-{
-    ph_s3_client_stats(((const struct ph_s3_store *)store)->client, out_stats);
-}

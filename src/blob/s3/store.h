@@ -41,6 +41,4 @@ int ph_s3_store_open(const struct ph_s3_store_options *options, struct ph_db *db
                      struct ph_blob_store **out_store, struct ph_error *err) PH_MUST_USE;
 void ph_s3_store_close(struct ph_blob_store **store);
 
-void ph_s3_store_stats(const struct ph_blob_store *store, struct ph_s3_stats *out_stats);
-
 #endif

@@ -49,7 +49,6 @@ struct listing {
     size_t capacity;
     size_t checked; /* entries that find_unlisted has visited */
     size_t next;
-    bool has_failed; /* a STATUS did */
 };
 
 /* ---- Gathering ---- */

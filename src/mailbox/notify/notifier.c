@@ -103,11 +103,6 @@ void ph_notifier_free(struct ph_notifier **notifier_ptr)
     free(notifier);
 }
 
-const struct ph_uuid *ph_mailboxes_node_id(const struct ph_mailboxes *mailboxes)
-{
-    return &mailboxes->node.id;
-}
-
 /* ---- Publishing ---- */
 
 /* The caller holds the outbox's lock. */

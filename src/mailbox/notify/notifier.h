@@ -38,9 +38,6 @@ int ph_notifier_start(struct ph_mailboxes *mailboxes, const struct ph_notifier_o
                       struct ph_error *err) PH_MUST_USE;
 void ph_notifier_free(struct ph_notifier **notifier);
 
-/* Returns the id under which this process is listed. */
-const struct ph_uuid *ph_mailboxes_node_id(const struct ph_mailboxes *mailboxes);
-
 /* Announces a change that has been written. KINDS is a set of enum ph_hint_kind. */
 void ph_notifier_publish(struct ph_mailboxes *mailboxes, const struct ph_uuid *id, unsigned kinds);
 

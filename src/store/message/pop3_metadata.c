@@ -137,9 +137,8 @@ int ph_store_pop3_remove_as_seen(struct ph_db *db, bool is_late, const struct ph
 
 /* ---- Lists ---- */
 
-static int list(struct ph_db *db, const struct ph_uuid *mailbox_id, size_t max,
-                struct ph_pop3_entry **out_entries, size_t *out_count, struct ph_pop3_uidls *out_uidls,
-                struct ph_error *err)
+int ph_store_pop3_metadata_list(struct ph_db *db, const struct ph_uuid *mailbox_id, size_t max,
+                                struct ph_pop3_entry **out_entries, size_t *out_count, struct ph_error *err)
 {
     struct ph_rows *rows;
     *out_entries = NULL;
@@ -149,27 +148,13 @@ static int list(struct ph_db *db, const struct ph_uuid *mailbox_id, size_t max,
         return result;
     }
     struct ph_pop3_listing listing;
-    ph_pop3_listing_init(&listing, max, out_uidls != NULL);
+    ph_pop3_listing_init(&listing, max, false);
     result = ph_pop3_listing_take(&listing, rows, err);
     ph_rows_end(&rows);
     if (result == PH_OK) {
-        ph_pop3_listing_give(&listing, out_entries, out_count, out_uidls);
+        ph_pop3_listing_give(&listing, out_entries, out_count, NULL);
     } else {
         ph_pop3_listing_fini(&listing);
     }
     return result;
-}
-
-int ph_store_pop3_metadata_list(struct ph_db *db, const struct ph_uuid *mailbox_id, size_t max,
-                                struct ph_pop3_entry **out_entries, size_t *out_count, struct ph_error *err)
-{
-    return list(db, mailbox_id, max, out_entries, out_count, NULL, err);
-}
-
-int ph_store_pop3_metadata_list_uidls(struct ph_db *db, const struct ph_uuid *mailbox_id,
-                                      struct ph_pop3_entry **out_entries, size_t *out_count,
-                                      struct ph_pop3_uidls *out_uidls, struct ph_error *err)
-{
-    *out_uidls = (struct ph_pop3_uidls){0};
-    return list(db, mailbox_id, SIZE_MAX, out_entries, out_count, out_uidls, err);
 }

@@ -53,11 +53,6 @@ int ph_store_pop3_metadata_list(struct ph_db *db, const struct ph_uuid *mailbox_
                                 struct ph_pop3_entry **out_entries, size_t *out_count,
                                 struct ph_error *err) PH_MUST_USE;
 
-/* As ph_store_pop3_metadata_list, all of them, with their UIDLs; the caller frees both. */
-int ph_store_pop3_metadata_list_uidls(struct ph_db *db, const struct ph_uuid *mailbox_id,
-                                      struct ph_pop3_entry **out_entries, size_t *out_count,
-                                      struct ph_pop3_uidls *out_uidls, struct ph_error *err) PH_MUST_USE;
-
 /* For ph_store_pop3_metadata_uidl; see db/ahead.h. */
 void ph_store_pop3_metadata_uidl_read_ahead(struct ph_db *db, const struct ph_uuid *mailbox_id,
                                             const struct ph_uuid *message_id);

@@ -31,7 +31,6 @@ struct run {
     struct ph_buf password;
     json_t *accounts;
     int worst;
-    int store_trouble; /* which is everybody's */
 };
 
 /* One account of it. */
