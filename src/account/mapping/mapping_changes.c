@@ -521,7 +521,7 @@ static int remove_one_of_several(struct survey *survey, struct ph_error *err)
 }
 
 /* The id ends before its last row goes, so that an interruption leaves no rights to the next group of that name. If two removals run
- * at once, each may see the other's row, so they look again afterwards. */
+ * concurrently, each may see the other's row, so they recheck afterwards. */
 static int remove_mapping(struct survey *survey, struct ph_error *err)
 {
     struct ph_accounts *accounts = survey->accounts;

@@ -280,7 +280,7 @@ static int list_redirects(struct ph_kind_run *run)
     return find_in_scripts(run, run->value);
 }
 
-/* The scripts are kept as evidence. Beside James, a lockdown cannot hold the others. */
+/* The scripts are kept as evidence. In a keyspace shared with James, a lockdown cannot hold the others. */
 static int stop_scripts(struct ph_kind_run *run)
 {
     json_auto_t *found = json_array();

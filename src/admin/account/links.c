@@ -126,7 +126,7 @@ static struct ph_id user_of(struct ph_bytes name)
     return ph_id_stored(ph_bytes_first(name, ph_bytes_find(name, '\t')));
 }
 
-/* Returns nobody unless an administrator made the link. */
+/* Returns PH_NO_ID unless an administrator made the link. */
 static struct ph_id administrator_of(const struct record *record)
 {
     return ph_bytes_starts(record->maker, ADMINISTRATOR)

@@ -38,7 +38,7 @@ uint64_t ph_queued_missed_epoch(struct ph_accounts *accounts, const struct ph_qu
     if (epoch <= message->origin.epoch) {
         return 0;
     }
-    /* A lockdown outlasts the account. Beside James an id is reused, so the epoch may be that of a later account. */
+    /* A lockdown outlasts the account. A keyspace shared with James reuses ids, so the epoch may be a later account's. */
     return survives(accounts, message, owner) || !ph_id_is_current(states, owner) ? epoch : 0;
 }
 

@@ -227,7 +227,7 @@ struct ph_bytes ph_term_network(const struct ph_network *network, struct ph_aren
         arena, "%s/%d", text, network->prefix_bits - (ph_address_is_ipv4(&address) ? MAPPED_BITS : 0)));
 }
 
-/* Returns the name in an ACCOUNT without a domain that stands for nobody (admin/account/rule_types.h), or nothing. */
+/* Returns the name in an ACCOUNT without a domain that stands for no account (admin/account/rule_types.h), or nothing. */
 static struct ph_bytes removed_bare_name(struct ph_bytes term)
 {
     const struct ph_bytes text = ph_bytes_from(term, PREFIX_BYTES);

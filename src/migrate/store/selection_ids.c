@@ -3,7 +3,7 @@
  * The table of addresses (account/ids.h) of a partial copy. Its own ids, and those that its rows refer to, resolve as in the source.
  *
  * A row of the source can also name the next or the previous holder of an address, who may belong to another customer. So the rows are
- * written anew, without those.
+ * rewritten without those.
  */
 #include "account/domain_settings.h"
 #include "account/record_rows.h"

@@ -91,7 +91,7 @@ static struct ph_id final_form(const struct converting *c, struct ph_id owner, s
     return converted(&second, converted(c->ids, owner, arena), arena);
 }
 
-/* Returns the first pass's form of the account ID, which once had the address of OWNER. If it has ended, that is an id of nobody. */
+/* Returns the first pass's form of the account ID, which once had the address of OWNER. If it has ended, no account has the result. */
 static struct ph_id first_form(const struct converting *c, struct ph_id owner, struct ph_id id,
                                struct ph_arena *arena)
 {

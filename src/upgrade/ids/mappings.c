@@ -312,7 +312,7 @@ static int complete_rule(const struct conversion *c, const struct ph_rule_type *
                : ph_rule_set(c->admin->accounts, type->kind, &converted, c->err);
 }
 
-/* ---- Targets that lead to nobody ---- */
+/* ---- Targets that do not exist ---- */
 
 struct survey {
     const struct conversion *c;

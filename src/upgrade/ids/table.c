@@ -131,7 +131,7 @@ struct ph_id ph_upgrade_holder_at(const struct ph_upgrade_ids *ids, struct ph_by
     if (next > 1) {
         return ph_id_stored(holders.list[next - 2].key);
     }
-    /* Nobody had it yet. This is the id that the address stood for then, unless its first holder got that later. */
+    /* It had no holder yet. This is the id that the address stood for then, unless its first holder got that later. */
     const bool is_first_holder = next < holders.count && ph_bytes_eq(holders.list[next].key, address);
     return ph_id_stored(!is_first_holder
                             ? address
@@ -178,7 +178,7 @@ static int add_row(const struct ph_upgrade_ids *ids, int state, struct ph_bytes 
 }
 
 /* What an unfinished removal or a late write has left under a vacant name must not pass to the next user. It goes to the removed
- * account, or else to an id that nobody had. Returns nothing if NAME is in use. */
+ * account, or else to an id that was never used. Returns nothing if NAME is in use. */
 static struct ph_bytes heir_of(const struct ph_upgrade_ids *ids, struct ph_bytes name, bool has_user,
                                struct ph_arena *arena)
 {

@@ -252,7 +252,7 @@ static void examine(struct ordering *o, size_t index)
     }
 }
 
-/* Domain aliases come first, and a forward that keeps a copy comes last. A cycle is entered from the target that lies outside it. */
+/* Domain aliases come first, and a forward that keeps a copy comes last. A cycle is entered from the target outside it. */
 size_t ph_op_order_mappings(struct ph_operation *op, const struct ph_mapping *mappings, size_t count,
                             ph_target_test *exists, void *ctx, size_t *out_order)
 {

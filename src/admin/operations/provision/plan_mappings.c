@@ -99,7 +99,8 @@ static enum ph_provision_phase phase_of(unsigned type, const char *source, const
     return source[0] == '@' && target[0] == '@' ? PH_PHASE_DOMAIN_ALIASES : PH_PHASE_MAPPINGS;
 }
 
-/* A leaver keeps the forward of `user leave`, and the mappings that lead to them. Beside James, of those only the aliases stay. */
+/* A leaver keeps the forward of `user leave`, and the mappings that lead to them. In a keyspace shared with James, only the
+ * aliases among those stay. */
 static bool is_withdrawn(struct ph_provision_plan *plan, const json_t *node, unsigned type,
                          const char *source, const char *target)
 {
