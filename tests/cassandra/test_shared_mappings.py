@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Mappings that an earlier release stored in a keyspace shared with James."""
 
+import contextlib
 import ipaddress
 import os
 import subprocess
 
 import pytest
-from one_node import DOMAIN
+from one_node import DATACENTER, DOMAIN
 
+from support import cql_relay
 from support.account import Account
 from support.dns import NameServer
 from support.posthouse import Server
@@ -63,6 +65,33 @@ def test_a_target_is_removed_in_the_spelling_that_james_stored(server, session):
     server.cli("alias", "remove", address, "far@example.net", "--type", "forward")
     keyspace = server.config["cassandra"]["keyspace"]
     assert list(session.execute(f"SELECT mapping FROM {keyspace}.rrt WHERE user = 'team' AND domain = %s", [DOMAIN])) == []
+
+
+def test_an_interrupted_lockdown_fails_and_can_be_repeated(make_keyspace, node, session):
+    """No epoch holds these rows, so only their deletion ends them."""
+    ann, bob = f"ann@{DOMAIN}", f"bob@{DOMAIN}"
+    with contextlib.closing(cql_relay.CqlRelay(node, session, DATACENTER)) as relay:
+        settings = make_keyspace(shared_with_james=True)
+        settings["cassandra"]["contact_points"] = [f"{relay.address}:{relay.port}"]
+        keyspace = settings["cassandra"]["keyspace"]
+
+        def left():
+            return [table for table in ("rrt", "aclv2") if list(session.execute(f"SELECT * FROM {keyspace}.{table}"))]
+
+        with Server(settings) as own:
+            own.domain_add(DOMAIN)
+            for user in (ann, bob):
+                own.user_add(user, PASSWORD)
+            own.cli("mailbox", "create", ann, "Plans")
+            [plans] = [row.mailboxid for row in session.execute(f"SELECT * FROM {keyspace}.mailboxpathv3") if row.mailboxname == "Plans"]
+            session.execute(f"INSERT INTO {keyspace}.aclv2 (id, key, rights) VALUES (%s, %s, {{'l', 'r'}})", [plans, bob])
+            store_mapping(own, session, ann, "forward:thief@example.net")
+            for table in ("rrt", "aclv2"):
+                with relay.failing(rf"DELETE FROM \w+\.{table} ", cql_relay.unknown_error()):
+                    assert own.cli("user", "lockdown", ann, check=False).returncode != 0
+                assert table in left()
+            own.cli("user", "lockdown", ann)
+            assert left() == []
 
 
 @pytest.mark.long

@@ -6,6 +6,7 @@ import imaplib
 
 import pytest
 
+from support.damage import make_old
 from support.jmap import Jmap
 from support.lockdown import lock_down_without_the_sweep, without_the_sweep, states
 from support.mail_path import OK, receive
@@ -129,6 +130,52 @@ def test_a_share_of_a_colleagues_mailbox_is_held_with_its_maker(site, lock_down)
     with imap(site, BOB) as client:
         assert client.delete("Plans.Later")[0] == client.deleteacl("Plans", dee)[0] == "OK"
     assert sees(site, CY) == ["Plans", "Public"] and states(site, "U") == []
+
+
+@pytest.mark.parametrize("grantee", [f"group={TEAM}", "anyone"], ids=["group", "anyone"])
+def test_a_share_is_held_whatever_gave_its_maker_the_right(grantee):
+    dee, eve = f"dee@{DOMAIN}", f"eve@{DOMAIN}"
+    with contextlib.ExitStack() as stack:
+        site = Site(stack, {"imap": {"share_with_anyone": True}})
+        site.add(ANN, BOB, CY, dee, eve)
+        for member in (ANN, CY):
+            site.run("alias", "add", TEAM, member, "--type", "group")
+        for name, who in (("Plans", grantee), ("Passed", ANN), ("Public", ANN)):
+            site.run("mailbox", "create", BOB, name)
+            site.run("mailbox", "grant", BOB, name, who, "lra")
+        site.run("mailbox", "grant", BOB, "Public", eve, "lra")
+        with imap(site, ANN) as client:
+            assert client.setacl(of_bob("Plans"), dee, "lri")[0] == client.setacl(of_bob("Passed"), grantee, "lra")[0] == "OK"
+            assert client.setacl(of_bob("Public"), f"group={TEAM}", "lra")[0] == client.setacl(of_bob("Public"), "anyone", "l")[0] == "OK"
+        with imap(site, CY) as client:
+            assert client.setacl(of_bob("Passed"), CY, "lr")[0] == "OK"
+        with imap(site, eve) as client:  # her right to share is not from the thief
+            assert client.setacl(of_bob("Public"), dee, "lr")[0] == "OK"
+        site.run("user", "lockdown", ANN)
+        assert (sees(site, CY), sees(site, dee)) == (["Plans"], ["Plans", "Public"] if grantee == "anyone" else ["Public"])
+        assert {("shares", f"Plans of {BOB} with {dee} (lri)"), ("shares", f"Passed of {BOB} with {CY} (lr)")} < set(held(site))
+        keep(site, "shares")
+        assert sees(site, CY) == ["Passed", "Plans", "Public"]
+
+
+def test_a_lockdown_names_the_shares_that_the_user_may_have_made_before_the_upgrade(site):
+    dee = f"dee@{DOMAIN}"
+    site.add(dee)
+    site.run("alias", "add", TEAM, ANN, "--type", "group")
+    for name, rights in (("Plans", "lra"), ("Public", "lr")):
+        site.run("mailbox", "create", BOB, name)
+        for who, letters in ((f"group={TEAM}", rights), (CY, "lr"), (dee, "lra")):
+            site.run("mailbox", "grant", BOB, name, who, letters)
+    assert "warning" not in site.json("user", "lockdown", ANN, "--dry-run")
+    site.server.stop()
+    make_old(site.server)
+    site.run("schema", "upgrade")
+    site.server.start()
+    with imap(site, BOB) as client:
+        assert client.setacl("Plans", dee, "lr")[0] == "OK"  # it is now the owner's share
+    assert site.json("user", "lockdown", ANN)["warning"].endswith(
+        f": Plans of {BOB} with {CY} (lr), Plans of {BOB} with group={TEAM} (lra)")
+    assert sees(site, CY) == ["Plans", "Public"] and "warning" not in site.json("user", "lockdown", CY)
 
 
 def test_an_open_session_loses_a_share_with_its_maker(site):

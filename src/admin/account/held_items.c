@@ -9,6 +9,8 @@
 #include "base/local.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/makers.h"
+#include "mailbox/acl/shares.h"
+#include "mailbox/caps.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/user/identity_item.h"
@@ -196,4 +198,52 @@ int ph_held_item_approve(const struct ph_admin *admin, struct ph_id user, const 
     struct ph_account_states *states = ph_accounts_states(admin->accounts);
     return item->is_made_share ? ph_makers_approve(states, item->item, user, err)
                                : ph_epoch_approve(states, user, item->kind, item->item, err);
+}
+
+/* ---- Shares that cannot be held ---- */
+
+struct unheld {
+    struct listing listing;
+    bool is_all; /* James records no maker */
+    struct ph_buf *text;
+};
+
+static int add_unheld(const struct ph_mailbox *mailbox, void *ctx)
+{
+    const struct unheld *unheld = ctx;
+    const struct listing *l = &unheld->listing;
+    struct ph_acl_entry *entries = NULL;
+    size_t count = 0;
+    const int result = ph_acl_get(l->admin->mailboxes, &(struct ph_access){.user = l->user}, mailbox->user,
+                                  mailbox->name, l->arena, &entries, &count, l->err);
+    for (size_t i = 1; i < count; i++) { /* the first is the owner */
+        const struct ph_bytes makers =
+            ph_makers_get(ph_accounts_states(l->admin->accounts),
+                          ph_makers_name(mailbox->user, &mailbox->id, entries[i].stored, l->arena), l->arena);
+        if ((unheld->is_all || ph_makers_include(makers, PH_MAKER_UNKNOWN)) &&
+            !ph_makers_include(makers, l->user) && !ph_id_eq(entries[i].id, l->user)) {
+            ph_buf_str(unheld->text, unheld->text->len > 0 ? ", " : "");
+            ph_buf_str(unheld->text, describe_share(l, mailbox, &entries[i]));
+        }
+    }
+    return result == PH_EDENIED || result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+int ph_unheld_shares_describe(const struct ph_admin *admin, struct ph_id user, struct ph_arena *arena,
+                              const char **out_text, struct ph_error *err)
+{
+    PH_LOCAL_BUF(text, SIZE_MAX);
+    struct unheld unheld = {
+        {admin, user, arena, err}, ph_mailboxes_caps(admin->mailboxes)->acl_is_read_only, &text};
+    if (unheld.is_all || ph_makers_any_unknown(ph_accounts_states(admin->accounts))) {
+        struct ph_shares *shares = NULL;
+        PH_TRY(ph_shares_get(admin->mailboxes, user, &shares, err));
+        const int result = ph_shares_check_complete(shares, err);
+        ph_shares_unref(&shares);
+        PH_TRY(result);
+        PH_TRY(ph_mailbox_list_shared(admin->mailboxes, &(struct ph_access){.user = user}, add_unheld,
+                                      &unheld, err));
+    }
+    *out_text = text.len > 0 ? ph_arena_strdup(arena, ph_buf_view(&text)) : "";
+    return PH_OK;
 }

@@ -26,5 +26,8 @@ int ph_held_items_list(const struct ph_admin *admin, struct ph_id user, struct p
                        struct ph_held_items *out_items, struct ph_error *err) PH_MUST_USE;
 int ph_held_item_approve(const struct ph_admin *admin, struct ph_id user, const struct ph_held_item *item,
                          struct ph_error *err) PH_MUST_USE;
+/* Describes the entries without a known maker in the mailboxes that USER can share, between commas. No lockdown of USER holds them. */
+int ph_unheld_shares_describe(const struct ph_admin *admin, struct ph_id user, struct ph_arena *arena,
+                              const char **out_text, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -327,22 +327,47 @@ struct makers {
     struct ph_bytes after;
 };
 
-/* A maker may have their own rights from another maker, who then counts too. */
-static struct makers plan_makers(const struct setting *setting, unsigned had, unsigned rights,
+/* A group whose members cannot be read counts. */
+static bool names_maker(const struct setting *setting, struct ph_bytes stored)
+{
+    struct ph_bytes group;
+    return ph_acl_is_group(stored, &group)
+               ? ph_group_has_member(setting->mailboxes->accounts, ph_id_stored(group), setting->maker,
+                                     &(struct ph_error){0}) != PH_ENOTFOUND
+               : ph_bytes_eq(stored, anyone) || ph_bytes_eq(stored, setting->maker.text);
+}
+
+/* Returns the maker of SETTING, and the makers of each entry in ACL that lets them share. */
+static struct ph_bytes makers_of(const struct setting *setting, const struct reading *acl,
                                  struct ph_arena *arena)
+{
+    struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
+    const struct ph_uuid *mailbox = &setting->row.id;
+    struct ph_bytes makers = ph_makers_of_user(states, setting->maker, arena);
+    for (size_t i = 0; i < acl->count; i++) {
+        const struct ph_bytes stored = acl->rows[i].identifier;
+        const unsigned rights = ph_rights_of_row(acl->rows[i].rights);
+        const struct ph_bytes givers =
+            ph_makers_get(states, ph_makers_name(setting->owner, mailbox, stored, arena), arena);
+        if (givers.len > 0 && (rights & PH_RIGHT_ADMINISTER) != 0 && names_maker(setting, stored) &&
+            !ph_acl_is_held(setting->mailboxes, setting->owner, mailbox, stored, rights)) {
+            makers = ph_makers_join(makers, givers, arena);
+        }
+    }
+    return makers;
+}
+
+static struct makers plan_makers(const struct setting *setting, const struct reading *acl, unsigned had,
+                                 unsigned rights, struct ph_arena *arena)
 {
     struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
     const struct ph_uuid *mailbox = &setting->row.id;
     const struct ph_bytes name = ph_makers_name(setting->owner, mailbox, setting->identifier, arena);
     const struct ph_bytes old = ph_makers_get(states, name, arena);
     const bool has_maker = ph_id_is_set(setting->maker);
-    struct ph_bytes added = PH_BYTES("");
-    if (has_maker && (rights & ~had) != 0 && !is_negative(setting->identifier)) {
-        const struct ph_bytes givers =
-            ph_makers_get(states, ph_makers_name(setting->owner, mailbox, setting->maker.text, arena), arena);
-        added = ph_makers_of_user(states, setting->maker, arena);
-        added = ph_makers_hold(states, givers, PH_NO_ID) ? added : ph_makers_join(added, givers, arena);
-    }
+    const struct ph_bytes added = has_maker && (rights & ~had) != 0 && !is_negative(setting->identifier)
+                                      ? makers_of(setting, acl, arena)
+                                      : PH_BYTES("");
     const struct ph_bytes all = ph_makers_join(old, added, arena);
     const bool is_replaced =
         !setting->is_copy && (had == 0 || rights == 0 || (!has_maker && setting->how == PH_ACL_REPLACE));
@@ -379,7 +404,7 @@ static int set_once(const struct setting *setting, struct ph_error *err)
         result = approve(setting->mailboxes, setting->owner, mailbox, setting->identifier, rights, err);
     }
     struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
-    const struct makers makers = plan_makers(setting, had, rights, &arena);
+    const struct makers makers = plan_makers(setting, &reading, had, rights, &arena);
     result = result == PH_OK ? ph_makers_set(states, makers.name, makers.during, err) : result;
     if (result == PH_OK && (has_entry || rights != 0 || setting->may_be_coming)) {
         struct ph_plan plan;

@@ -58,7 +58,7 @@ static bool next_maker(struct ph_bytes *rest, struct maker *out)
     return ph_bytes_to_u64(ph_bytes_first(text, space), &out->epoch);
 }
 
-static bool has_maker(struct ph_bytes makers, struct ph_id user)
+bool ph_makers_include(struct ph_bytes makers, struct ph_id user)
 {
     for (struct maker maker; next_maker(&makers, &maker);) {
         if (ph_id_eq(maker.user, user)) {
@@ -79,7 +79,7 @@ struct ph_bytes ph_makers_join(struct ph_bytes makers, struct ph_bytes more, str
     PH_LOCAL_BUF(joined, SIZE_MAX);
     ph_buf_bytes(&joined, makers);
     for (struct maker maker; next_maker(&more, &maker);) {
-        if (!has_maker(makers, maker.user)) {
+        if (!ph_makers_include(makers, maker.user)) {
             ph_buf_str(&joined, joined.len > 0 ? "\t" : "");
             ph_buf_bytes(&joined, maker.text);
         }
@@ -103,7 +103,7 @@ int ph_makers_approve(struct ph_account_states *states, struct ph_bytes name, st
 {
     PH_LOCAL_ARENA(arena);
     const struct ph_bytes makers = ph_makers_get(states, name, &arena);
-    return has_maker(makers, user)
+    return ph_makers_include(makers, user)
                ? ph_makers_set(states, name,
                                ph_makers_join(ph_makers_of_user(states, user, &arena), makers, &arena), err)
                : PH_OK;
@@ -128,7 +128,7 @@ static void add_name(struct ph_bytes name, struct ph_bytes value, void *ctx)
     struct search *search = ctx;
     if (search->prefix.len > 0 ? ph_bytes_starts(name, search->prefix)
                                : ph_bytes_starts(ph_bytes_from(name, subject_of(name).len), PH_BYTES(KIND)) &&
-                                     has_maker(value, search->user)) {
+                                     ph_makers_include(value, search->user)) {
         ph_array_push(&search->names, ph_arena_bytes(search->arena, name));
     }
 }
@@ -148,6 +148,18 @@ int ph_makers_forget(struct ph_account_states *states, struct ph_id owner, const
     }
     ph_array_fini(&search.names);
     return result;
+}
+
+bool ph_makers_any_unknown(struct ph_account_states *states)
+{
+    PH_LOCAL_ARENA(arena);
+    struct search search = {&arena, .user = PH_MAKER_UNKNOWN};
+    if (has_records(states)) {
+        ph_account_state_each(states, PH_RULE_AUTHOR, PH_BYTES(""), add_name, &search);
+    }
+    const bool is_found = search.names.count > 0;
+    ph_array_fini(&search.names);
+    return is_found;
 }
 
 const struct ph_id *ph_makers_held_owners(struct ph_account_states *states, struct ph_id user,

@@ -12,6 +12,9 @@
 
 #include "account/ids.h"
 
+/* The upgrade records this maker for an entry that someone other than the owner may have made. It holds nothing. */
+#define PH_MAKER_UNKNOWN ph_id_stored(PH_BYTES("?"))
+
 /* Returns the name of the record for the identifier STORED. */
 struct ph_bytes ph_makers_name(struct ph_id owner, const struct ph_uuid *mailbox, struct ph_bytes stored,
                                struct ph_arena *arena);
@@ -29,6 +32,9 @@ struct ph_bytes ph_makers_of_user(struct ph_account_states *states, struct ph_id
 /* Returns MAKERS with those of MORE that it lacks. */
 struct ph_bytes ph_makers_join(struct ph_bytes makers, struct ph_bytes more, struct ph_arena *arena);
 
+bool ph_makers_include(struct ph_bytes makers, struct ph_id user);
+/* Reports whether any record has PH_MAKER_UNKNOWN. */
+bool ph_makers_any_unknown(struct ph_account_states *states);
 /* Reports whether USER is among MAKERS, and was locked down since. A USER that is not set stands for any. */
 bool ph_makers_hold(struct ph_account_states *states, struct ph_bytes makers, struct ph_id user);
 /* Lists the owners of the entries that a lockdown of USER holds, each once. */

@@ -3,11 +3,13 @@
  * Converts ACL entries, subscriptions and quota limits. Each row is written under its new key before the old one is removed. A row
  * that already has the new key is kept.
  */
+#include "mailbox/acl/rights.h"
 #include "admin/core/operations.h"
 #include "base/array.h"
 #include "base/local.h"
 #include "db/statement_ids.h"
 #include "mailbox/acl/group_rights.h"
+#include "mailbox/acl/makers.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/caps.h"
 #include "store/account/james_limit.h"
@@ -15,13 +17,14 @@
 #include "store/account/user.h"
 #include "store/mailbox/acl.h"
 #include "store/mailbox/subscription.h"
-#include "upgrade/ids/ids.h"
+#include "upgrade/ids/table.h"
 #include "upgrade/walk.h"
 
 struct conversion {
     const struct ph_upgrade_ids *ids;
     struct ph_db *db;
     struct ph_error *err;
+    bool marks_makers; /* only the second pass has the final ids */
 };
 
 /* ---- ACL entries ---- */
@@ -138,12 +141,37 @@ static int report_if_unknown(const struct conversion *c, const struct ph_mailbox
     return PH_OK;
 }
 
-/* A MAILBOX without a name gets no report. */
+static bool lets_share(const struct ph_acl_row *row)
+{
+    return !ph_bytes_starts(row->identifier, PH_BYTES("-")) &&
+           (ph_rights_of_row(row->rights) & PH_RIGHT_ADMINISTER) != 0;
+}
+
+static int mark_unknown_maker(const struct conversion *c, const struct ph_mailbox *mailbox,
+                              struct ph_bytes stored, struct ph_arena *arena)
+{
+    struct ph_account_states *states = c->ids->states;
+    const struct ph_bytes name = ph_makers_name(mailbox->user, &mailbox->id, stored, arena);
+    if (ph_bytes_starts(stored, PH_BYTES("-")) || ph_makers_get(states, name, arena).len > 0) {
+        return PH_OK;
+    }
+    struct ph_plan plan;
+    ph_plan_init(&plan, arena);
+    ph_upgrade_set_state(c->ids, &plan, PH_RULE_AUTHOR, name,
+                         ph_makers_of_user(states, PH_MAKER_UNKNOWN, arena));
+    return ph_db_apply(c->db, &plan, c->err);
+}
+
+/* A MAILBOX without a name gets no report and no makers. */
 static int convert_acl(const struct ph_mailbox *mailbox, void *ctx)
 {
     const struct conversion *c = ctx;
     PH_LOCAL(acl_fini) struct acl acl = {0};
     PH_TRY(read_acl(c, &mailbox->id, &acl));
+    size_t sharers = 0;
+    for (size_t i = 0; i < acl.rows.count; i++) {
+        sharers += lets_share(&acl.rows.items[i]) ? 1 : 0;
+    }
     for (size_t i = 0; i < acl.rows.count; i++) {
         const struct ph_acl_row *row = &acl.rows.items[i];
         const struct ph_bytes holder = holder_in(row->identifier);
@@ -151,11 +179,12 @@ static int convert_acl(const struct ph_mailbox *mailbox, void *ctx)
         if (c->ids->is_first_pass && mailbox->name.len > 0) {
             PH_TRY(report_if_unknown(c, mailbox, row->identifier, &acl.arena));
         }
-        if (!ph_bytes_eq(id, holder)) {
-            const char *to =
-                ph_arena_printf(&acl.arena, "%.*s%s", (int)(row->identifier.len - holder.len),
-                                (const char *)row->identifier.ptr, ph_arena_strdup(&acl.arena, id));
-            PH_TRY(move_entry(c, &mailbox->id, row, ph_bytes_str(to)));
+        const struct ph_bytes to =
+            ph_bytes_str(ph_arena_printf(&acl.arena, "%.*s%s", (int)(row->identifier.len - holder.len),
+                                         (const char *)row->identifier.ptr, ph_arena_strdup(&acl.arena, id)));
+        PH_TRY(ph_bytes_eq(id, holder) ? PH_OK : move_entry(c, &mailbox->id, row, to));
+        if (c->marks_makers && mailbox->name.len > 0 && sharers > (lets_share(row) ? 1U : 0U)) {
+            PH_TRY(mark_unknown_maker(c, mailbox, to, &acl.arena));
         }
     }
     return PH_OK;
@@ -304,14 +333,13 @@ static int move_limits(const struct conversion *c, const struct ph_upgrade_move 
 
 int ph_upgrade_ids_of_rights(const struct ph_upgrade_ids *ids, struct ph_error *err)
 {
-    struct conversion c = {ids, ids->upgrade->admin->db, err};
+    const bool is_read_only = ph_mailboxes_caps(ids->upgrade->admin->mailboxes)->acl_is_read_only;
+    struct conversion c = {ids, ids->upgrade->admin->db, err, !ids->is_first_pass && !is_read_only};
     /* James's lists are its own, and its users may be in a directory that only James knows. */
-    if (ph_mailboxes_caps(ids->upgrade->admin->mailboxes)->acl_is_read_only && ids->move_count == 0) {
+    if (is_read_only && ids->move_count == 0) {
         return PH_OK;
     }
-    if (ids->is_first_pass || ids->move_count > 0) {
-        PH_TRY(ph_upgrade_each_mailbox(c.db, convert_acl, &c, err));
-    }
+    PH_TRY(ph_upgrade_each_mailbox(c.db, convert_acl, &c, err));
     for (size_t i = 0; i < ids->move_count; i++) {
         PH_TRY(convert_indexed(&c, ids->moves[i].from));
         PH_TRY(move_limits(&c, &ids->moves[i]));

@@ -6,6 +6,21 @@
 #include "auth/credential/second_factor.h"
 #include "base/local.h"
 
+static void warn_of_unheld_shares(struct ph_operation *op, struct ph_id user)
+{
+    struct ph_error cause = {0};
+    const char *shares = "";
+    if (ph_unheld_shares_describe(op->admin, user, &op->arena, &shares, &cause) != PH_OK) {
+        ph_op_warn(op, ph_arena_printf(&op->arena, "cannot list the shares that the user may have made: %s",
+                                       cause.text));
+    } else if (shares[0] != '\0') {
+        ph_op_warn(
+            op, ph_arena_printf(&op->arena,
+                                "the user may have made these shares, which stay until `mailbox revoke`: %s",
+                                shares));
+    }
+}
+
 int ph_op_user_lockdown(struct ph_operation *op)
 {
     struct ph_id user = {0};
@@ -13,6 +28,9 @@ int ph_op_user_lockdown(struct ph_operation *op)
     result = result == PH_OK ? ph_departure_end_access(op, user, PH_ACCOUNT_LOCKDOWN, "") : result;
     if (json_array_size(json_object_get(op->result, "forwards")) > 0) {
         ph_departure_warn_of_lost_forward(op, user);
+    }
+    if (result == PH_OK) {
+        warn_of_unheld_shares(op, user);
     }
     ph_departure_put_notice(
         op,
