@@ -50,4 +50,4 @@ sources += files(
 contract_tests += files('mail_contract_test.c')
 
 # Customers.
-sources += files('customers.c')
+sources += files('customers.c', 'domain_renames.c')

@@ -216,11 +216,15 @@ def test_a_rename_completes_the_copies_of_an_earlier_release(site):
     with store_of(site) as store, store:
         store.execute("INSERT INTO annotation (mailboxId, key, value) SELECT mailboxId, ?, ? FROM annotation WHERE key GLOB 'C/*' LIMIT 1",
                       [f"D/@{OLD}", NEW])
+        store.execute("INSERT INTO settings (name, value) VALUES ('upgrade', '4 bound')")
+    site.run("schema", "upgrade")
     site.server.start()
+    assert site.json("mailbox", "rights", cy, "INBOX") == rights
+    site.run("alias", "add", "--type", "group", f"team@{NEW}", cy)
     site.run("domain", "rename", OLD, NEW)
     assert site.json("mailbox", "rights", cy, "INBOX") == rights
     assert [site.receive(f"{name}@{OLD}", name) for name in ("all", "users")] == [250, 250]
-    assert [site.inbox(user) for user in (ann, bob, cy)] == [["all", "users"], ["all", "users"], ["users"]]
+    assert [site.inbox(user) for user in (ann, bob, cy)] == [["all", "users"]] * 3
     site.run("check")
 
 

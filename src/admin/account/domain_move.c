@@ -11,13 +11,10 @@
 #include "account/domain_settings.h"
 #include "account/holds.h"
 #include "account/listing.h"
-#include "account/mapping/groups.h"
 #include "account/mapping/holders.h"
 #include "admin/account/account_data.h"
 #include "base/array.h"
 #include "base/local.h"
-#include "mailbox/acl/acl.h"
-#include "mailbox/acl/group_rights.h"
 #include "mailbox/owner.h"
 #include "mailbox/user/quota.h"
 
@@ -359,35 +356,6 @@ static int move_catch_all(const struct ph_domain_move *move, const struct ph_map
     return remove_mapping(move, mapping);
 }
 
-/* A rename that an earlier release began may have copied the group or alias ID to the address TO, and moved members and rights to the copy.
- * The copy ends when ID gets that address, so ID takes them back. */
-static int absorb_copy(const struct ph_domain_move *move, struct ph_id id, struct ph_bytes to)
-{
-    const struct ph_rule_job *job = &move->job;
-    struct ph_accounts *accounts = job->admin->accounts;
-    const struct ph_id copy = ph_user_id(accounts, to);
-    PH_LOCAL(mappings_fini) struct mappings copied = {job->arena};
-    bool has_copy = false;
-    PH_TRY(ph_id_eq(copy, id) ? PH_OK : ph_mapping_list(accounts, to, keep_mapping, &copied, job->err));
-    for (size_t i = 0; i < copied.list.count; i++) {
-        struct ph_mapping mapping = copied.list.items[i];
-        if (!leads_to(move, &mapping, move->from)) {
-            mapping.target =
-                ph_mapping_follows_domain(&mapping) ? term_of(move->from, job->arena) : mapping.target;
-            mapping.source = ph_user_name(accounts, id);
-            mapping.source_id = id;
-            PH_TRY(ph_mapping_store(accounts, &mapping, job->err));
-            has_copy = true;
-        }
-    }
-    static const char *const signs[] = {"-", ""};
-    for (size_t i = 0; has_copy && i < sizeof signs / sizeof signs[0]; i++) {
-        PH_TRY(ph_acl_copy_entries(job->admin->mailboxes, ph_acl_group(signs[i], copy, job->arena),
-                                   ph_acl_group(signs[i], id, job->arena), job->err));
-    }
-    return PH_OK;
-}
-
 /* The catch-all comes last, and its targets are read again, because they may be among the renamed. */
 static int move_addresses(const struct ph_domain_move *move)
 {
@@ -399,7 +367,6 @@ static int move_addresses(const struct ph_domain_move *move)
         const struct ph_mapping *mapping = &old.list.items[i];
         if (mapping->source.ptr[0] != '@' && !leads_to(move, mapping, move->to)) {
             const struct ph_bytes to = in_domain(mapping->source, move->to, job->arena);
-            PH_TRY(absorb_copy(move, mapping->source_id, to));
             PH_TRY(ph_mappings_rename(accounts, mapping->source_id, to, true, job->err));
         }
     }
