@@ -17,6 +17,7 @@ sources = files(
   'owner.c',
   'replica.c',
   'acl/acl.c',
+  'acl/entries.c',
   'acl/group_rights.c',
   'acl/makers.c',
   'acl/other_users.c',

@@ -9,13 +9,10 @@
 #include "account/epoch.h"
 #include "account/ids.h"
 #include "account/mapping/groups.h"
-#include "account/old_names.h"
 #include "account/records.h"
-#include "account/user_name.h"
 #include "account/withdrawn.h"
-#include "base/array.h"
 #include "base/local.h"
-#include "base/mem.h"
+#include "mailbox/acl/acl-private.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/acl/makers.h"
 #include "mailbox/acl/shares.h"
@@ -25,7 +22,6 @@
 #include "mailbox/owner.h"
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/manage.h"
-#include "mailbox/tree/spelling.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/view/views.h"
 #include "store/account/user.h"
@@ -33,120 +29,7 @@
 
 enum { TRIES_MAX = 16, REMOVED_AT_ONCE = 500 };
 
-/* ---- Identifiers ---- */
-
-static const struct ph_bytes anyone = {(const uint8_t *)"anyone", 6};
-
-static bool is_negative(struct ph_bytes identifier)
-{
-    return ph_bytes_starts(identifier, PH_BYTES("-"));
-}
-
-static struct ph_bytes whom(struct ph_bytes identifier)
-{
-    return is_negative(identifier) ? ph_bytes_from(identifier, 1) : identifier;
-}
-
-int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner_address, struct ph_arena *arena,
-                      struct ph_bytes *out_identifier, struct ph_error *err)
-{
-    struct ph_bytes who = whom(identifier);
-    const char *sign = is_negative(identifier) ? "-" : "";
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    if (ph_bytes_ieq(who, anyone)) {
-        *out_identifier = ph_bytes_str(ph_arena_printf(arena, "%sanyone", sign));
-        return PH_OK;
-    }
-    const bool is_group = ph_bytes_ieq(ph_bytes_first(who, sizeof PH_ACL_GROUP - 1), PH_BYTES(PH_ACL_GROUP));
-    who = ph_bytes_from(who, is_group ? sizeof PH_ACL_GROUP - 1 : 0);
-    if (who.len > 0 && ph_bytes_find(who, '@') == who.len &&
-        ph_address_split(owner_address, &local, &domain)) {
-        who = ph_bytes_str(ph_arena_printf(arena, "%.*s@%.*s", (int)who.len, (const char *)who.ptr,
-                                           (int)domain.len, (const char *)domain.ptr));
-    }
-    struct ph_bytes canonical;
-    int result = ph_address_canonical(who, arena, &canonical, err);
-    if (result == PH_OK) {
-        *out_identifier = ph_bytes_str(ph_arena_printf(arena, "%s%s%.*s", sign, is_group ? PH_ACL_GROUP : "",
-                                                       (int)canonical.len, (const char *)canonical.ptr));
-    }
-    return result;
-}
-
-/* Returns the address or the id in IDENTIFIER, which is not "anyone". */
-static struct ph_bytes holder_in(struct ph_bytes identifier)
-{
-    struct ph_bytes holder = whom(identifier);
-    (void)ph_acl_is_group(identifier, &holder);
-    return holder;
-}
-
-static struct ph_bytes with_holder(struct ph_bytes identifier, struct ph_bytes holder, struct ph_arena *arena)
-{
-    return ph_bytes_str(ph_arena_printf(arena, "%.*s%s", (int)(identifier.len - holder_in(identifier).len),
-                                        (const char *)identifier.ptr, ph_arena_strdup(arena, holder)));
-}
-
-struct ph_acl_entry ph_acl_entry_of(const struct ph_mailboxes *mailboxes, struct ph_bytes stored,
-                                    struct ph_arena *arena)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    struct ph_acl_entry entry = {.identifier = stored, .stored = stored};
-    if (!ph_bytes_eq(whom(stored), anyone)) {
-        entry.id = ph_id_stored(holder_in(stored));
-        entry.identifier = ph_id_is_current(states, entry.id)
-                               ? with_holder(stored, ph_id_address(states, entry.id), arena)
-                               : PH_BYTES("");
-    }
-    return entry;
-}
-
-/* Finds the stored form of the IDENTIFIER that a caller wrote about a mailbox of OWNER. */
-static int resolve(struct ph_mailboxes *mailboxes, struct ph_bytes identifier, struct ph_id owner,
-                   struct ph_arena *arena, struct ph_bytes *out_stored, struct ph_error *err)
-{
-    PH_TRY(ph_acl_identifier(identifier, ph_owner_address(mailboxes, owner), arena, &identifier, err));
-    if (mailboxes->accounts == NULL || ph_bytes_eq(whom(identifier), anyone)) {
-        *out_stored = identifier;
-        return PH_OK;
-    }
-    struct ph_bytes address;
-    const bool is_group = ph_acl_is_group(identifier, &address);
-    address = holder_in(identifier);
-    PH_TRY(ph_address_respell(mailboxes->accounts, &address, arena, err));
-    PH_TRY(is_group ? PH_OK : ph_user_follow_rename(mailboxes->accounts, &address, arena, err));
-    *out_stored =
-        with_holder(identifier, ph_id_of(ph_mailboxes_account_states(mailboxes), address).text, arena);
-    return PH_OK;
-}
-
-/* ---- Approvals ---- */
-
-struct ph_bytes ph_acl_item(const struct ph_uuid *mailbox, struct ph_bytes stored, unsigned rights,
-                            struct ph_arena *arena)
-{
-    char id[PH_UUID_TEXT_LEN + 1];
-    char letters[PH_RIGHTS_TEXT_MAX];
-    ph_uuid_format(mailbox, id);
-    ph_rights_format(rights, false, letters);
-    return ph_bytes_str(ph_arena_printf(arena, "%s %s %s", id, letters, ph_arena_strdup(arena, stored)));
-}
-
-bool ph_acl_is_held(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *mailbox,
-                    struct ph_bytes stored, unsigned rights)
-{
-    struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
-    if (rights == 0 || is_negative(stored) || mailboxes->caps.acl_is_read_only || !ph_id_is_set(owner) ||
-        states == NULL || !ph_account_state_is_used(states, PH_ACCOUNT_EPOCH)) {
-        return false;
-    }
-    PH_LOCAL_ARENA(arena);
-    const struct ph_bytes makers =
-        ph_makers_get(states, ph_makers_name(owner, mailbox, stored, &arena), &arena);
-    return ph_makers_hold(states, makers, PH_NO_ID) ||
-           !ph_epoch_allows(states, owner, PH_RECORD_SHARES, ph_acl_item(mailbox, stored, rights, &arena));
-}
+/* ---- Changing ---- */
 
 static int approve(struct ph_mailboxes *mailboxes, struct ph_id owner, const struct ph_uuid *mailbox,
                    struct ph_bytes stored, unsigned rights, struct ph_error *err)
@@ -157,121 +40,6 @@ static int approve(struct ph_mailboxes *mailboxes, struct ph_id owner, const str
                                   ph_acl_item(mailbox, stored, rights, &arena), err)
                : PH_OK;
 }
-
-/* ---- Reading ---- */
-
-struct reading {
-    struct ph_arena *arena;
-    struct ph_acl_row *rows; /* by malloc */
-    size_t count;
-    size_t room;
-};
-
-static int add_row(const struct ph_acl_row *row, void *ctx)
-{
-    struct reading *reading = ctx;
-    if (reading->count == reading->room) {
-        reading->room = reading->room == 0 ? 16 : reading->room * 2;
-        reading->rows = ph_realloc(reading->rows, reading->room * sizeof reading->rows[0]);
-    }
-    struct ph_bytes rights =
-        row->rights.ptr == NULL ? row->rights : ph_arena_bytes(reading->arena, row->rights);
-    reading->rows[reading->count++] =
-        (struct ph_acl_row){ph_arena_bytes(reading->arena, row->identifier), rights};
-    return 0;
-}
-
-static int find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
-                struct ph_bytes name, unsigned rights, struct ph_arena *arena, struct ph_mailbox_row *out_row,
-                struct ph_error *err)
-{
-    struct ph_bytes canonical;
-    bool exists;
-    int result = ph_mailbox_name_resolve(mailboxes, user, name, arena, &canonical, err);
-    return result == PH_OK
-               ? ph_rights_find_now(mailboxes, access, user, canonical, rights, out_row, &exists, err)
-               : result;
-}
-
-static int by_identifier(const void *a, const void *b)
-{
-    return ph_bytes_compare(((const struct ph_acl_entry *)a)->identifier,
-                            ((const struct ph_acl_entry *)b)->identifier);
-}
-
-int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
-               struct ph_bytes name, struct ph_arena *arena, struct ph_acl_entry **out_entries,
-               size_t *out_count, struct ph_error *err)
-{
-    struct ph_mailbox_row row;
-    struct reading reading = {.arena = arena};
-    int result = find(mailboxes, access, user, name, PH_RIGHT_ADMINISTER, arena, &row, err);
-    if (result == PH_OK) {
-        result = ph_store_acl_list(mailboxes->db, &row.id, add_row, &reading, err);
-    }
-    if (result == PH_OK) {
-        struct ph_acl_entry *entries = ph_arena_alloc(arena, (reading.count + 1) * sizeof *entries);
-        size_t count = 0;
-        user = ph_id_copy(arena, user);
-        entries[count++] =
-            (struct ph_acl_entry){ph_owner_address(mailboxes, user), PH_RIGHTS_ALL, user.text, user};
-        for (size_t i = 0; i < reading.count; i++) {
-            struct ph_acl_entry entry = ph_acl_entry_of(mailboxes, reading.rows[i].identifier, arena);
-            entry.rights = ph_rights_of_row(reading.rows[i].rights);
-            if (entry.rights != 0 && entry.identifier.len > 0 && !ph_bytes_eq(entry.stored, user.text) &&
-                !ph_acl_is_held(mailboxes, user, &row.id, entry.stored, entry.rights)) {
-                entries[count++] = entry;
-            }
-        }
-        qsort(entries + 1, count - 1, sizeof *entries, by_identifier);
-        *out_entries = entries;
-        *out_count = count;
-    }
-    free(reading.rows);
-    return result;
-}
-
-struct owned {
-    struct ph_arena *arena;
-    PH_ARRAY(struct ph_mailbox) list;
-};
-
-static int add_owned(const struct ph_mailbox *mailbox, void *ctx)
-{
-    struct owned *owned = ctx;
-    ph_array_push(&owned->list, (struct ph_mailbox){.id = mailbox->id,
-                                                    .name = ph_arena_bytes(owned->arena, mailbox->name)});
-    return PH_OK;
-}
-
-int ph_acl_list_given(struct ph_mailboxes *mailboxes, struct ph_id user, ph_acl_each *each, void *ctx,
-                      struct ph_error *err)
-{
-    PH_LOCAL_ARENA(arena);
-    struct owned owned = {&arena};
-    struct reading reading = {.arena = &arena};
-    int result = ph_mailbox_list(mailboxes, &(struct ph_access){.is_administrator = true}, user, add_owned,
-                                 &owned, err);
-    for (size_t i = 0; result == PH_OK && i < owned.list.count; i++) {
-        struct ph_mailbox *mailbox = &owned.list.items[i];
-        mailbox->user = user;
-        reading.count = 0;
-        result = ph_store_acl_list(mailboxes->db, &mailbox->id, add_row, &reading, err);
-        for (size_t k = 0; result == PH_OK && k < reading.count; k++) {
-            struct ph_acl_entry entry = ph_acl_entry_of(mailboxes, reading.rows[k].identifier, &arena);
-            entry.rights = ph_rights_of_row(reading.rows[k].rights);
-            if (entry.identifier.len > 0 && !is_negative(entry.stored) &&
-                !ph_bytes_eq(entry.stored, user.text)) {
-                result = each(mailbox, &entry, ctx);
-            }
-        }
-    }
-    free(reading.rows);
-    ph_array_fini(&owned.list);
-    return result;
-}
-
-/* ---- Changing ---- */
 
 /* Sessions that have the mailbox selected look at their rights again. */
 static void tell(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox)
@@ -285,11 +53,12 @@ static void tell(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox)
 static void announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                      struct ph_bytes identifier)
 {
-    const struct ph_uuid id = ph_feed_user_id(ph_id_stored(whom(identifier)));
+    const struct ph_uuid id = ph_feed_user_id(ph_id_stored(ph_acl_whom(identifier)));
     struct ph_bytes group;
-    const unsigned kind = ph_bytes_eq(whom(identifier), anyone) || ph_acl_is_group(identifier, &group)
-                              ? PH_HINT_EVERYTHING
-                              : PH_HINT_USER;
+    const unsigned kind =
+        ph_bytes_eq(ph_acl_whom(identifier), PH_ACL_ANYONE) || ph_acl_is_group(identifier, &group)
+            ? PH_HINT_EVERYTHING
+            : PH_HINT_USER;
     ph_notifier_publish(mailboxes, mailbox, PH_HINT_RIGHTS | PH_HINT_FLAGS | PH_HINT_RECHECK);
     ph_notifier_publish(mailboxes, &id, kind | PH_HINT_RIGHTS | PH_HINT_RECHECK);
 }
@@ -334,11 +103,11 @@ static bool names_maker(const struct setting *setting, struct ph_bytes stored)
     return ph_acl_is_group(stored, &group)
                ? ph_group_has_member(setting->mailboxes->accounts, ph_id_stored(group), setting->maker,
                                      &(struct ph_error){0}) != PH_ENOTFOUND
-               : ph_bytes_eq(stored, anyone) || ph_bytes_eq(stored, setting->maker.text);
+               : ph_bytes_eq(stored, PH_ACL_ANYONE) || ph_bytes_eq(stored, setting->maker.text);
 }
 
 /* Returns the maker of SETTING, and the makers of each entry in ACL that lets them share. */
-static struct ph_bytes makers_of(const struct setting *setting, const struct reading *acl,
+static struct ph_bytes makers_of(const struct setting *setting, const struct ph_acl_reading *acl,
                                  struct ph_arena *arena)
 {
     struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
@@ -357,17 +126,18 @@ static struct ph_bytes makers_of(const struct setting *setting, const struct rea
     return makers;
 }
 
-static struct makers plan_makers(const struct setting *setting, const struct reading *acl, unsigned had,
-                                 unsigned rights, struct ph_arena *arena)
+static struct makers plan_makers(const struct setting *setting, const struct ph_acl_reading *acl,
+                                 unsigned had, unsigned rights, struct ph_arena *arena)
 {
     struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
     const struct ph_uuid *mailbox = &setting->row.id;
     const struct ph_bytes name = ph_makers_name(setting->owner, mailbox, setting->identifier, arena);
     const struct ph_bytes old = ph_makers_get(states, name, arena);
     const bool has_maker = ph_id_is_set(setting->maker);
-    const struct ph_bytes added = has_maker && (rights & ~had) != 0 && !is_negative(setting->identifier)
-                                      ? makers_of(setting, acl, arena)
-                                      : PH_BYTES("");
+    const struct ph_bytes added =
+        has_maker && (rights & ~had) != 0 && !ph_acl_is_negative(setting->identifier)
+            ? makers_of(setting, acl, arena)
+            : PH_BYTES("");
     const struct ph_bytes all = ph_makers_join(old, added, arena);
     const bool is_replaced =
         !setting->is_copy && (had == 0 || rights == 0 || (!has_maker && setting->how == PH_ACL_REPLACE));
@@ -379,9 +149,9 @@ static int set_once(const struct setting *setting, struct ph_error *err)
     struct ph_db *db = setting->mailboxes->db;
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    struct reading reading = {.arena = &arena};
+    struct ph_acl_reading reading = {.arena = &arena};
     struct ph_bytes was = {NULL, 0};
-    int result = ph_store_acl_list(db, &setting->row.id, add_row, &reading, err);
+    int result = ph_store_acl_list(db, &setting->row.id, ph_acl_add_row, &reading, err);
     bool has_entry = false;
     size_t count = 0; /* without those whose id has ended, which nobody can remove */
     for (size_t i = 0; result == PH_OK && i < reading.count; i++) {
@@ -421,7 +191,7 @@ static int set_once(const struct setting *setting, struct ph_error *err)
         result = ph_db_apply(db, &plan, err);
     }
     result = result == PH_OK ? ph_makers_set(states, makers.name, makers.after, err) : result;
-    if (result == PH_OK && had != 0 && had != rights && !is_negative(setting->identifier)) {
+    if (result == PH_OK && had != 0 && had != rights && !ph_acl_is_negative(setting->identifier)) {
         result = ph_epoch_withdraw(states, setting->owner, PH_RECORD_SHARES,
                                    ph_acl_item(mailbox, setting->identifier, had, &arena), err);
     }
@@ -468,19 +238,19 @@ static int check_group(struct ph_mailboxes *mailboxes, struct ph_id group, struc
 static int check_identifier(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                             struct ph_bytes stored, struct ph_id owner, bool gives, struct ph_error *err)
 {
-    if (ph_bytes_eq(whom(stored), owner.text)) {
+    if (ph_bytes_eq(ph_acl_whom(stored), owner.text)) {
         return ph_fail(err, PH_EINVALID, "the owner always has all rights");
     }
     if (!gives) {
         return PH_OK;
     }
-    if (ph_bytes_eq(whom(stored), anyone)) {
-        bool may = is_negative(stored) || mailboxes->shares_with_anyone || access->is_administrator;
+    if (ph_bytes_eq(ph_acl_whom(stored), PH_ACL_ANYONE)) {
+        bool may = ph_acl_is_negative(stored) || mailboxes->shares_with_anyone || access->is_administrator;
         return may ? PH_OK
                    : ph_fail(err, PH_EDENIED,
                              "sharing with \"anyone\" is disabled: see imap.share_with_anyone");
     }
-    const struct ph_id who = ph_id_stored(holder_in(stored));
+    const struct ph_id who = ph_id_stored(ph_acl_holder_in(stored));
     const struct ph_bytes address = ph_owner_address(mailboxes, who);
     struct ph_bytes group;
     PH_TRY(mailboxes->accounts == NULL
@@ -505,7 +275,8 @@ static int begin_setting(struct setting *setting, const struct ph_access *access
     setting->owner = user;
     setting->is_copy = access->is_copy;
     setting->maker = ph_rights_are_owners(access, user) ? PH_NO_ID : access->user;
-    PH_TRY(find(setting->mailboxes, access, user, name, PH_RIGHT_ADMINISTER, arena, &setting->row, err));
+    PH_TRY(
+        ph_acl_find(setting->mailboxes, access, user, name, PH_RIGHT_ADMINISTER, arena, &setting->row, err));
     return setting->mailboxes->caps.acl_is_read_only
                ? ph_fail(err, PH_EINVALID, "in a keyspace shared with James, change rights through James")
                : PH_OK;
@@ -517,7 +288,7 @@ static int apply_setting(struct setting *setting, const struct ph_access *access
     struct ph_mailboxes *mailboxes = setting->mailboxes;
     const enum ph_acl_how how = setting->how;
     const bool gives = how != PH_ACL_REMOVE && setting->rights != 0;
-    const bool shares = gives && !is_negative(setting->identifier);
+    const bool shares = gives && !ph_acl_is_negative(setting->identifier);
     PH_TRY(check_identifier(mailboxes, access, setting->identifier, user, gives, err));
     PH_TRY(shares ? ph_catalog_check_replicated(mailboxes, &setting->row, err) : PH_OK);
     if (!gives && how != PH_ACL_ADD && mailboxes->caps.writes_arrive_late) {
@@ -561,7 +332,7 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     PH_LOCAL_ARENA(arena);
     struct setting setting = {.mailboxes = mailboxes, .how = how, .rights = rights};
     PH_TRY(begin_setting(&setting, access, user, name, &arena, err));
-    PH_TRY(resolve(mailboxes, identifier, user, &arena, &setting.identifier, err));
+    PH_TRY(ph_acl_resolve(mailboxes, identifier, user, &arena, &setting.identifier, err));
     return report_setting(apply_setting(&setting, access, user, &arena, err), err);
 }
 
@@ -599,8 +370,8 @@ int ph_acl_inherit(struct ph_mailboxes *mailboxes, struct ph_id owner, const str
     }
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    struct reading reading = {.arena = &arena};
-    int result = ph_store_acl_list(mailboxes->db, parent, add_row, &reading, err);
+    struct ph_acl_reading reading = {.arena = &arena};
+    int result = ph_store_acl_list(mailboxes->db, parent, ph_acl_add_row, &reading, err);
     if (result == PH_OK && reading.count > 0) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
@@ -654,16 +425,16 @@ struct copying {
 static int copy_entry(const struct ph_mailbox_row *row, void *ctx)
 {
     const struct copying *c = ctx;
-    const struct ph_id who = ph_id_stored(holder_in(c->to));
+    const struct ph_id who = ph_id_stored(ph_acl_holder_in(c->to));
     if (ph_id_eq(who, row->user) || !ph_id_is_current(ph_mailboxes_account_states(c->mailboxes), row->user) ||
         ph_domains_are_apart(c->mailboxes->accounts, ph_owner_address(c->mailboxes, row->user),
                              ph_owner_address(c->mailboxes, who))) {
         return PH_OK;
     }
     PH_LOCAL_ARENA(arena);
-    struct reading reading = {.arena = &arena};
+    struct ph_acl_reading reading = {.arena = &arena};
     struct setting setting = {c->mailboxes, *row, c->to, PH_ACL_ADD, .owner = row->user};
-    const int result = ph_store_acl_list(c->mailboxes->db, &row->id, add_row, &reading, c->err);
+    const int result = ph_store_acl_list(c->mailboxes->db, &row->id, ph_acl_add_row, &reading, c->err);
     for (size_t i = 0; i < reading.count; i++) {
         if (ph_bytes_eq(reading.rows[i].identifier, c->from)) {
             setting.rights = ph_rights_of_row(reading.rows[i].rights);
@@ -684,36 +455,6 @@ int ph_acl_copy_entries(struct ph_mailboxes *mailboxes, struct ph_bytes from, st
 }
 
 /* ---- A lockdown ---- */
-
-struct made {
-    struct ph_account_states *states;
-    struct ph_id user;
-    ph_acl_each *each;
-    void *ctx;
-};
-
-static int pass_made(const struct ph_mailbox *mailbox, const struct ph_acl_entry *entry, void *ctx)
-{
-    const struct made *made = ctx;
-    PH_LOCAL_ARENA(arena);
-    const struct ph_bytes name = ph_makers_name(mailbox->user, &mailbox->id, entry->stored, &arena);
-    return ph_makers_hold(made->states, ph_makers_get(made->states, name, &arena), made->user)
-               ? made->each(mailbox, entry, made->ctx)
-               : PH_OK;
-}
-
-int ph_acl_list_made(struct ph_mailboxes *mailboxes, struct ph_id user, ph_acl_each *each, void *ctx,
-                     struct ph_error *err)
-{
-    PH_LOCAL_ARENA(arena);
-    struct made made = {ph_mailboxes_account_states(mailboxes), user, each, ctx};
-    size_t count = 0;
-    const struct ph_id *owners = ph_makers_held_owners(made.states, user, &arena, &count);
-    for (size_t i = 0; i < count; i++) {
-        PH_TRY(ph_acl_list_given(mailboxes, owners[i], pass_made, &made, err));
-    }
-    return PH_OK;
-}
 
 struct stopping {
     struct ph_mailboxes *mailboxes;
