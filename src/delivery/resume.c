@@ -32,7 +32,19 @@ bool ph_delivery_needs_resuming(const struct ph_queue_message *message)
     return (message->marks & (PH_QUEUE_UNEXPANDED | PH_QUEUE_ROUTED)) != 0;
 }
 
-/* Checks that USER may still send as the local ADDRESS, which means the holder that it had when MESSAGE was queued. */
+/* Reports whether another user or customer may have got the canonical ADDRESS since USER queued MESSAGE. */
+static bool is_reused(const struct ph_deliveries_options *options, const struct ph_queue_message *message,
+                      struct ph_id user, struct ph_bytes address)
+{
+    struct ph_accounts *accounts = options->accounts;
+    struct ph_id holder;
+    return ph_holder_has_parted(accounts, options->subaddress_separator, user, address, message->queued_us) ||
+           (ph_address_row(ph_accounts_states(accounts), address).since_us > message->queued_us &&
+            ph_user_of_address(accounts, address, &holder, &(struct ph_error){0}) != PH_ENOTFOUND);
+}
+
+/* Checks that USER may still send as the local ADDRESS, which means the holder that it had when MESSAGE was queued. The message still
+ * shows that address, so a later holder must allow it too. */
 static int check_address(struct ph_deliveries *deliveries, const struct ph_queue_message *message,
                          struct ph_id user, struct ph_bytes address, struct ph_error *err)
 {
@@ -45,6 +57,9 @@ static int check_address(struct ph_deliveries *deliveries, const struct ph_queue
     const struct ph_bytes base =
         ph_policy_base_address(address, deliveries->options.subaddress_separator, &arena);
     const int found = ph_domain_check(accounts, ph_domain_of(address), err);
+    if (found == PH_OK && is_reused(&deliveries->options, message, user, base)) {
+        PH_TRY(ph_deliveries_check_sender(deliveries, user, address, &arena, err));
+    }
     if (found != PH_OK || ph_bytes_eq(base, ph_bytes_str(message->user))) {
         return found == PH_ENOTFOUND ? PH_OK : found;
     }

@@ -349,6 +349,32 @@ def test_the_former_customer_cannot_release_mail_as_the_domain(site):
     assert site.acme.status("POST", f"/mailQueues/outgoing/mails/{message['id']}?action=release") == 403
 
 
+def test_a_domain_alias_does_not_lead_to_the_next_customer(site):
+    run_all(site, f"alias add @acme.test @shop.test\n{REUSE}")
+    site.add(SAM)
+    assert site.receive("sam@acme.test") == 550
+
+
+@pytest.mark.parametrize("reuse", ["nobody", "user", "customer"])
+def test_scheduled_mail_is_not_sent_as_the_next_holder_of_its_address(site, reuse):
+    site.schedule(SAM, OUTSIDE, "later", 3)
+    site.server.stop()  # so that the message cannot be due before the changes
+    site.run("user", "rename", SAM, "sam@acme.test", "--no-alias")
+    if reuse == "user":
+        site.add(SAM)
+    elif reuse == "customer":
+        run_all(site, GIVE)
+    site.server.start()
+    until(lambda: site.relay.received or site.queue("--state", "held"))
+    assert site.relay.received == ([(OUTSIDE, "later")] if reuse == "nobody" else [])
+
+
+def test_a_lockdown_does_not_list_negative_rights_as_turned_off(site):
+    run_all(site, f"mailbox grant {AL} INBOX {SAM} lr\nmailbox grant -- {AL} INBOX -{AMY} lr")
+    output = site.server.cli("user", "lockdown", AL).stdout.decode()
+    assert SAM in output and AMY not in output
+
+
 def test_a_bounce_stays_with_the_customer_that_sent_the_mail(site):
     site.run("send-as", "grant", SAM, AMY)
     assert site.submit(AMY, SLOW, "secret", sender=SAM) == 250

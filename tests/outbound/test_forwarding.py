@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Forwards, aliases and groups with outside targets, SRS, and vacation replies to outsiders."""
 
+import contextlib
 import re
 import smtplib
+import sqlite3
 
 import pytest
 from incoming import STRANGER, by_subject, connection, rcpt_code, receive
@@ -118,7 +120,11 @@ def test_a_domain_alias_carries_no_route_to_another_server(make_sender, sink):
     assert server.cli("alias", "add", "@old.example", "@example.net", check=False).returncode == 77
     server.domain_add("example.net")
     server.alias_add("@old.example", "@example.net")
-    server.cli("domain", "remove", "example.net")
+    # An upgraded store may have an alias of a domain that was removed.
+    server.stop()
+    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db")) as db, db:
+        db.execute("UPDATE rrt SET mapping = replace(mapping, 'example.net', 'gone.example')")
+    server.start()
     with connection(server) as client:
         local_parts = ["bob", "victim%example.com", "example.com!victim", '"victim@example.com"']
         assert [rcpt_code(client, f"{local}@old.example") for local in local_parts] == [250, 550, 550, 550]

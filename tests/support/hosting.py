@@ -274,7 +274,7 @@ def check_removal_and_return(site):
     task = site.json("task", "submit", *remove)["taskId"]
     assert site.json("task", "await", task)["status"] == "completed"
     assert domain not in json.dumps([site.json(kind, "list") for kind in ("domain", "user", "policy")])
-    assert [one["address"] for one in site.json("alias", "list") if domain in json.dumps(one)] == ["@stays.example"]
+    assert [one["address"] for one in site.json("alias", "list") if domain in json.dumps(one)] == []
     assert site.inbox(bob) == ["hello"]
     site.server.domain_add(domain)
     fresh = site.json("domain", "show", domain)
@@ -295,9 +295,9 @@ def check_a_removal_names_the_mappings_of_other_domains(site):
     site.server.alias_add(f"staff@{domain}", OUTSIDE, "group")
     removed = [("direct@other.example", "alias", ann), ("chain@other.example", "alias", "direct@other.example"),
                ("tag@other.example", "alias", f"amy+x@{domain}"), ("two@other.example", "alias", f"both@{domain}"),
-               ("team@other.example", "group", amy), (bob, "forward", ann), ("staff@other.example", "alias", f"staff@{domain}")]
-    kept = [("@other.example", "alias", f"@{domain}")]
-    for address, kind, target in (*removed, *kept, ("team@other.example", "group", bob), (bob, "forward", bob)):
+               ("team@other.example", "group", amy), (bob, "forward", ann), ("staff@other.example", "alias", f"staff@{domain}"),
+               ("@other.example", "alias", f"@{domain}")]
+    for address, kind, target in (*removed, ("team@other.example", "group", bob), (bob, "forward", bob)):
         site.server.alias_add(address, target, kind)
     site.run("domain", "set", domain, "--user-limit", "2")
     site.run("policy", "set", domain, "outside-forwarding", "deny")
@@ -305,13 +305,12 @@ def check_a_removal_names_the_mappings_of_other_domains(site):
 
     assert f"direct@other.example to {ann}" in site.server.cli(*remove, "--dry-run").stderr.decode()
     for answer in (site.json(*remove, "--dry-run"), site.json(*remove)):
-        for key, expected in (("foreign_mappings_removed", removed), ("foreign_mappings_kept", kept)):
+        for key, expected in (("foreign_mappings_removed", removed), ("foreign_mappings_kept", [])):
             assert sorted((one["address"], one["type"], one["target"]) for one in answer[key]) == sorted(expected)
-        assert "removed with the domain: 7 (" in answer["warning"]
-        assert "still lead to it: 1 (" in answer["warning"]
+        assert "removed with the domain: 8 (" in answer["warning"]
     assert "rules removed with the domain: 1 policy;" in answer["warning"]
     left = [one["address"] for one in site.json("alias", "list") if one["address"].endswith("@other.example")]
-    assert sorted(left) == ["@other.example", "team@other.example"]
+    assert left == ["team@other.example"]
 
 
 def check_a_full_domain_needs_attention(site):

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Every mapping that leads to an address of the domain ends, and so does an alias or a group that loses all its targets. In a keyspace
+ * Every mapping that leads to the domain or its addresses ends, and so does an alias or a group that loses all its targets. In a keyspace
  * shared with James, only those end that lead to a user, also through aliases.
  */
 #include "admin/operations/accounts/domain_references.h"
@@ -116,6 +116,20 @@ size_t ph_domain_references_count_own(const struct ph_domain_references *referen
     return count;
 }
 
+int ph_domain_references_end_domain_aliases(const struct ph_domain_references *references)
+{
+    struct ph_operation *op = references->op;
+    for (const struct entry *at = references->first; at != NULL; at = at->next) {
+        if (at->is_removed && at->target[0] == '@' && !is_inside(references, at->source)) {
+            const struct ph_mapping alias = {
+                .type = at->type, .source = ph_bytes_str(at->source), .target = ph_bytes_str(at->target)};
+            const int result = ph_mapping_remove(op->admin->accounts, &alias, op->err);
+            PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
+        }
+    }
+    return PH_OK;
+}
+
 /* ---- The report ---- */
 
 static void warn(struct ph_operation *op, const json_t *items, const char *what)
@@ -190,7 +204,7 @@ static bool is_gone(const struct prediction *p, const char *target)
     if (json_object_get(p->aliases, target) != NULL) {
         return true;
     }
-    if (target[0] == '@' || !is_inside(p->references, target)) {
+    if ((target[0] == '@' && p->is_shared) || !is_inside(p->references, target)) {
         return false;
     }
     return !p->is_shared || is_user(op, address) ||

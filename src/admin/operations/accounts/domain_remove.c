@@ -231,11 +231,12 @@ static int remove_settings(const struct removal *r)
 
 /* The settings go after the row, which fails if a user was added in the meantime. The customer goes before it, so that no
  * interruption leaves the name to that customer. */
-static int remove_domain(struct removal *r)
+static int remove_domain(struct removal *r, const struct ph_domain_references *references)
 {
     struct ph_accounts *accounts = r->op->admin->accounts;
     int result = ph_domain_move_forget(accounts, r->domain, r->op->err);
     result = result == PH_OK ? ph_customer_links_note_removal(r->op, r->domain) : result;
+    result = result == PH_OK ? ph_domain_references_end_domain_aliases(references) : result;
     if (result == PH_OK && ph_customer_name(accounts, r->domain, &r->op->arena).len > 0) {
         result = ph_op_customer_leave(r->op, r->domain);
     }
@@ -260,7 +261,7 @@ static int remove_all(struct removal *r)
     result = result == PH_OK ? remove_rights_and_rules(r) : result;
     uint64_t quarantined = 0;
     result = result == PH_OK ? ph_op_queue_delete_quarantined(op, r->domain, &quarantined) : result;
-    result = result == PH_OK ? remove_domain(r) : result;
+    result = result == PH_OK ? remove_domain(r, references) : result;
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
         return ph_fail(op->err, result, "the removal is incomplete, so repeat the command: %.180s",
@@ -281,7 +282,7 @@ static int remove_empty(struct removal *r)
 {
     struct ph_domain_references *references = NULL;
     PH_TRY(ph_domain_references_read(r->op, r->domain, &references));
-    PH_TRY(remove_domain(r));
+    PH_TRY(remove_domain(r, references));
     ph_domain_references_report(references, false);
     return PH_OK;
 }

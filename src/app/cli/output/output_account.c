@@ -85,9 +85,14 @@ void ph_output_account(FILE *out, bool is_terminal, const json_t *result, const 
         fputs(i == 0 ? "Automatic replies and their scripts are kept but turned off:\n" : "", out);
         print_line(out, false, "auto_replies", json_array_get(replies, i));
     }
+    heading = "Shares that are turned off:\n";
     for (size_t i = 0; i < json_array_size(shares); i++) {
-        fputs(i == 0 ? "Shares that are turned off:\n" : "", out);
-        print_line(out, false, "shares", json_array_get(shares, i));
+        const char *with = json_string_value(json_object_get(json_array_get(shares, i), "with"));
+        if (with == NULL || with[0] != '-') { /* negative rights stay in force */
+            fputs(heading, out);
+            heading = "";
+            print_line(out, false, "shares", json_array_get(shares, i));
+        }
     }
     if (returned != NULL) {
         fputs("Queued forwards and redirects that go to the user's mailbox instead:\n", out);
