@@ -68,7 +68,7 @@ _posthouse() {
         ["user passwd"]=" --password-stdin --revoke-tokens"
         ["user invite"]=" --for"
         ["user set"]=" --protocols --display-name --networks --oidc-subject"
-        ["user rename"]=" --dry-run --no-alias"
+        ["user rename"]=" --dry-run --no-alias --force"
         ["user verify"]=" --password-stdin"
         ["alias add"]=" --type"
         ["alias remove"]=" --type"

@@ -214,7 +214,7 @@ def test_a_role_or_a_token_that_the_sweep_misses_matches_nothing(site, change):
     change_store(site, "REPLACE INTO admintoken SELECT * FROM tokens", "REPLACE INTO annotation SELECT * FROM roles",
                  "DROP TABLE tokens", "DROP TABLE roles", "COMMIT")
     only.address = both.address = site.server.address("admin", "none")
-    assert fields(site, "token", "name", "domains") == [("both", "b.example"), ("only", "(none)")] and site.json("admin", "list") == []
+    assert fields(site, "token", "name", "domains") == [("both", "b.example")] and site.json("admin", "list") == []
     assert (only.status("GET", "/domains"), both.get("/domains")) == (401, ["b.example"])
     site.server.stop()
     site.run("restore", site.backups / "before", "--force", "--keep-revocations")

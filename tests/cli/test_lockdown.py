@@ -9,7 +9,7 @@ import pytest
 from support import logins, push_service, support_login
 from support.certificates import Authority
 from support.jmap import Jmap
-from support.lockdown import lock_down_without_the_sweep, states
+from support.lockdown import lock_down_without_the_sweep, states, store_of, without_the_sweep
 from support.logins import DENIED, OK
 from support.mirror import pair
 from support.provisioning import apply
@@ -216,7 +216,9 @@ def test_the_epoch_alone_ends_all_access(stack, tmp_path):
     lock_down_without_the_sweep(site, ANN)
     shown = site.json("user", "show", ANN)
     assert (shown["suspended"], shown["app_passwords"], shown["tokens"]) == (False, [], [])
-    assert "phone" in site.run("app-password", "list", ANN) and "script" in site.run("token", "list"), "their rows are still there"
+    assert site.json("app-password", "list", ANN) == [] and "script" not in site.run("token", "list")
+    with store_of(site) as store:
+        assert all(store.execute(f"SELECT * FROM {table}").fetchall() for table in ("apppassword", "admintoken")), "their rows remain"
     assert what_works() == [False] * 11
     assert access(site, ANN) == {("OIDC provider", "")}
     assert site.receive(ANN, "later") == 250
@@ -229,3 +231,20 @@ def test_the_epoch_alone_ends_all_access(stack, tmp_path):
     assert site.json("user", "review", ANN, "--keep", "all")["kept"] == held
     assert {kind for kind, _ in access(site, ANN)} == {"JMAP identity", "forward", "share", "deputy", "send-as", "Sieve redirect",
                                                        "OIDC provider"}
+
+
+def test_an_ended_credential_is_not_listed_and_its_name_is_free(stack):
+    site = Site(stack)
+    site.add(ANN, BOB)
+    site.run("policy", "set", DOMAIN, "spam", "tag")
+    commands = [("token", "create", "ann", "--user", ANN), ("app-password", "create", ANN, "phone")]
+    for words in (*commands, ("token", "create", "bob", "--user", BOB)):
+        site.run(*words)
+    with without_the_sweep(site):
+        site.run("user", "remove", BOB)
+    lock_down_without_the_sweep(site, ANN)
+    assert site.json("token", "list") == site.json("app-password", "list", ANN) == []
+    for words in commands:
+        site.run(*words)
+        assert "already exists" in site.refusal(*words)
+    assert [one["name"] for one in site.json("token", "list") + site.json("app-password", "list", ANN)] == ["ann", "phone"]

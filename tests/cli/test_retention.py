@@ -129,18 +129,27 @@ def test_the_api_and_tasks_refuse_an_empty_mailbox(site):
     assert "found an empty text" in site.refusal("task", "submit", "expire", "all", "--age", "30", "--mailbox", "")
 
 
-def test_a_rename_warns_of_a_shorter_rule(site):
+def test_a_rename_needs_force_for_a_shorter_rule(site):
     moved = "ann@short.example"
-    site.add(ANN, BOB)
+    journal = f"journal@{DOMAIN}"
+    site.add(ANN, BOB, journal)
     site.server.domain_add("short.example")
-    import_old(site, ANN, "INBOX", "Lists")
+    site.run("policy", "set", DOMAIN, "journal", journal)
+    for user in (ANN, BOB, journal):
+        import_old(site, user, "INBOX", "Lists")
     backdate(site, 20)
     for words in ([DOMAIN, "3650"], ["short.example", "30"], [BOB, "never"]):
         site.run("retention", "set", *words)
-    assert "shorter retention rule (short.example, *, 30 days); the next run deletes 2 messages" in warnings(
-        site, "user", "rename", ANN, moved, "--no-alias")
-    for old, new in ((moved, "anna@short.example"), ("anna@short.example", ANN), (BOB, "bob@short.example")):
+    for options in ([], ["--dry-run"]):
+        assert "shorter retention rule (short.example, *, 30 days)" in site.refusal("user", "rename", ANN, moved, *options)
+    site.run("retention", "apply")
+    assert left(site) == {"INBOX": 1, "Lists": 1}
+    site.run("user", "rename", ANN, moved, "--no-alias", "--force")
+    for old, new in ((moved, "anna@short.example"), ("anna@short.example", ANN), (BOB, "bob@short.example"),
+                     (journal, "journal@short.example")):
         assert warnings(site, "user", "rename", old, new) == ""
+    api = Lists(site.server)
+    assert [api.status("POST", "users", ANN, "rename", moved, **options) for options in ({}, {"force": "true"})] == [403, None]
 
 
 def test_a_restore_warns_of_rules_that_delete(site):

@@ -559,11 +559,8 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
     struct reading *r = ctx;
     const struct ph_id user = ph_id_copy(r->arena, ph_token_user(row->scopes));
     struct ph_bytes scopes = row->scopes;
-    scopes =
-        ph_id_is_set(user) ? scopes : without_ended_domains(r, row->scopes, ph_token_split_domains(&scopes));
-    if (scopes.len == 0 ||
-        (row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) ||
-        (ph_id_is_set(user) && ph_token_check_owner(r->admin->accounts, row, NULL) != PH_OK)) {
+    if ((row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) ||
+        ph_token_check_owner(r->admin->accounts, row, NULL) != PH_OK) {
         return PH_OK;
     }
     struct ph_access_item *item = add(r, PH_RECORD_TOKENS, hex_of(r, row->hash), text_of(r, row->name));
@@ -573,7 +570,7 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
         item->owner = owner_of(r, subject_of(r, user));
         item->detail = item->name;
     } else {
-        item->value = scopes;
+        item->value = without_ended_domains(r, row->scopes, ph_token_split_domains(&scopes));
     }
     return PH_OK;
 }

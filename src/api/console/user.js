@@ -36,8 +36,9 @@ function identity(context, account) {
     action(context, "user rename", "Change address", {
       verb: "Rename",
       text: "The user keeps their mail, password and settings. Their sessions end, and their mail programs need the new address.",
-      fields: [["address", "New address"], ["keep", "Keep the old address as an alias", { type: "checkbox", checked: true }]],
-      run: ({ address, keep }) => ask("POST", query(path("users", name, "rename", address), { noAlias: !keep })).then(() => address),
+      fields: [["address", "New address"], ["keep", "Keep the old address as an alias", { type: "checkbox", checked: true }],
+        ["force", "Accept a shorter retention rule, which deletes mail", { type: "checkbox" }]],
+      run: ({ address, keep, force }) => ask("POST", query(path("users", name, "rename", address), { noAlias: !keep, force })).then(() => address),
       then: (address) => context.go(`#${path("users", address)}`),
     })));
 }

@@ -150,6 +150,7 @@ static int check_name(struct ph_bytes name, struct ph_error *err)
 
 struct search {
     struct ph_bytes name;
+    struct ph_accounts *accounts; /* NULL: a password that has ended counts too */
     unsigned count;
     bool is_found;
 };
@@ -157,15 +158,18 @@ struct search {
 static int compare_name(const struct ph_app_password_row *row, void *ctx)
 {
     struct search *search = ctx;
-    search->count++;
-    search->is_found = search->is_found || ph_bytes_eq(row->name, search->name);
+    if (search->accounts == NULL || ph_app_password_is_valid(search->accounts, row->user, row)) {
+        search->count++;
+        search->is_found |= ph_bytes_eq(row->name, search->name);
+    }
     return PH_OK;
 }
 
-static int check_room(struct ph_db *db, const struct ph_app_password_options *options, struct ph_error *err)
+static int check_room(struct ph_accounts *accounts, const struct ph_app_password_options *options,
+                      struct ph_error *err)
 {
-    struct search search = {.name = options->name};
-    PH_TRY(ph_store_app_password_list(db, options->user, compare_name, &search, err));
+    struct search search = {options->name, accounts};
+    PH_TRY(ph_store_app_password_list(ph_accounts_db(accounts), options->user, compare_name, &search, err));
     if (search.is_found) {
         return ph_fail(err, PH_ECONFLICT,
                        "app password \"%.*s\" already exists: revoke it or choose another name",
@@ -192,7 +196,7 @@ int ph_app_password_create(struct ph_accounts *accounts, const struct ph_clock *
     PH_LOCAL_ARENA(arena);
     PH_TRY(check_name(options->name, err));
     PH_TRY(parse_protocols(options->protocols, &arena, &row.protocols, err));
-    PH_TRY(check_room(db, options, err));
+    PH_TRY(check_room(accounts, options, err));
     struct ph_plan plan;
     generate(out_text);
     (void)ph_app_password_hash(ph_bytes_str(out_text), hash);

@@ -79,28 +79,30 @@ static struct ph_bytes hash_token(struct ph_bytes text, struct ph_arena *arena)
 /* ---- Making and revoking ---- */
 
 struct search {
-    struct ph_bytes name;
-    struct ph_plan *plan; /* what removes it; NULL: only look */
+    struct ph_accounts *accounts; /* NULL: a token that has ended counts too */
+    struct ph_plan *plan;         /* what removes it; NULL: only look */
     bool is_found;
 };
 
 static int note_found(const struct ph_admin_token_row *row, void *ctx)
 {
     struct search *search = ctx;
-    search->is_found = true;
+    search->is_found |=
+        search->accounts == NULL || ph_token_check_owner(search->accounts, row, NULL) == PH_OK;
     if (search->plan != NULL) {
         ph_store_admin_token_remove(search->plan, row->hash);
     }
     return 0;
 }
 
-static int check_name(struct ph_db *db, struct ph_bytes name, struct ph_error *err)
+static int check_name(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
 {
     if (name.len == 0 || name.len > NAME_MAX_BYTES) {
         return ph_fail(err, PH_EINVALID, "expected a name of 1 to %d bytes", NAME_MAX_BYTES);
     }
-    struct search search = {.name = name};
-    int result = ph_store_admin_token_find(db, PH_TOKEN_BY_NAME, name, note_found, &search, err);
+    struct search search = {.accounts = accounts};
+    int result =
+        ph_store_admin_token_find(ph_accounts_db(accounts), PH_TOKEN_BY_NAME, name, note_found, &search, err);
     return result == PH_OK && search.is_found ? ph_fail(err, PH_ECONFLICT, "token %.*s already exists",
                                                         (int)name.len, (const char *)name.ptr)
                                               : result;
@@ -134,7 +136,7 @@ int ph_token_create(struct ph_accounts *accounts, const struct ph_clock *clock,
                     struct ph_error *err)
 {
     struct ph_db *db = ph_accounts_db(accounts);
-    int result = check_name(db, options->name, err);
+    int result = check_name(accounts, options->name, err);
     if (result != PH_OK) {
         return result;
     }
@@ -171,7 +173,7 @@ int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    struct search search = {.name = name, .plan = &plan};
+    struct search search = {.plan = &plan};
     int result = ph_store_admin_token_find(db, PH_TOKEN_BY_NAME, name, note_found, &search, err);
     if (result == PH_OK) {
         result = search.is_found ? ph_db_apply(db, &plan, err)
@@ -311,10 +313,8 @@ int ph_token_check(struct ph_accounts *accounts, const struct ph_clock *clock, s
     if (ph_bytes_starts(row.scopes, ph_bytes_str(OF_USER))) {
         return ph_fail(err, PH_EDENIED, "this is a user's JMAP token, not an admin API token");
     }
+    PH_TRY(ph_token_check_owner(accounts, &row, err));
     out_grant->domains = ph_token_domains(accounts, &row.scopes, arena);
-    if (ph_bytes_eq(out_grant->domains, PH_NO_DOMAINS)) {
-        return ph_fail(err, PH_EDENIED, "the token's domains were removed or have changed hands");
-    }
     *out_name = row.name;
     return ph_token_scopes_parse(row.scopes, &out_grant->scopes, err);
 }
@@ -323,6 +323,13 @@ int ph_token_check_owner(struct ph_accounts *accounts, const struct ph_admin_tok
                          struct ph_error *err)
 {
     const struct ph_id user = ph_token_user(row->scopes);
+    if (!ph_id_is_set(user)) {
+        PH_LOCAL_ARENA(arena);
+        struct ph_bytes scopes = row->scopes;
+        return ph_bytes_eq(ph_domain_names(accounts, ph_token_split_domains(&scopes), &arena), PH_NO_DOMAINS)
+                   ? ph_fail(err, PH_EDENIED, "the token's domains were removed or have changed hands")
+                   : PH_OK;
+    }
     if (!ph_epoch_allows(ph_accounts_states(accounts), user, PH_RECORD_TOKENS, row->hash)) {
         return ph_fail(err, PH_EDENIED, "the token dates from before the account was locked down");
     }

@@ -71,7 +71,7 @@ int ph_token_check(struct ph_accounts *accounts, const struct ph_clock *clock, s
 int ph_token_check_user(struct ph_accounts *accounts, const struct ph_clock *clock, struct ph_bytes text,
                         struct ph_arena *arena, struct ph_id *out_user, struct ph_bytes *out_name,
                         struct ph_error *err) PH_MUST_USE;
-/* Returns PH_EDENIED if the account of the user's token ROW was removed or locked down since it was made. Does not block. */
+/* Returns PH_EDENIED if the token ROW has ended: its account was removed or locked down, or it has no domain left. Does not block. */
 int ph_token_check_owner(struct ph_accounts *accounts, const struct ph_admin_token_row *row,
                          struct ph_error *err) PH_MUST_USE;
 /* What the store has of TEXT. */

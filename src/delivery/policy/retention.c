@@ -150,13 +150,20 @@ const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_
                                         struct ph_arena *arena)
 {
     const struct ph_scope scope = ph_scope_of(accounts, user, PH_BYTES(""), arena);
-    const struct ph_rule *present = find_binding(accounts, &scope, mailbox, change, arena);
+    return ph_retention_find_in(accounts, &scope, mailbox, change, arena);
+}
+
+const struct ph_rule *ph_retention_find_in(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                           const struct ph_mailbox_level *mailbox,
+                                           const struct ph_rule *change, struct ph_arena *arena)
+{
+    const struct ph_rule *present = find_binding(accounts, scope, mailbox, change, arena);
     if (mailbox->former.len == 0) {
         return present;
     }
     struct ph_mailbox_level before = mailbox_of(mailbox->former);
     before.journal = mailbox->journal;
-    const struct ph_rule *former = find_binding(accounts, &scope, &before, change, arena);
+    const struct ph_rule *former = find_binding(accounts, scope, &before, change, arena);
     if (!ph_retention_is_specific(former)) {
         return present;
     }

@@ -40,6 +40,10 @@ struct ph_mailbox_level {
 const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_id user,
                                         const struct ph_mailbox_level *mailbox, const struct ph_rule *change,
                                         struct ph_arena *arena);
+/* The same for a user with SCOPE. */
+const struct ph_rule *ph_retention_find_in(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                           const struct ph_mailbox_level *mailbox,
+                                           const struct ph_rule *change, struct ph_arena *arena);
 /* Reports whether RULE, which may be NULL, is for a name or a special use. */
 bool ph_retention_is_specific(const struct ph_rule *rule);
 /* Returns the exemption of USER, who gets a journal that AUTHOR has set. */

@@ -303,9 +303,9 @@ void ph_selection_put_state_keys(const struct ph_selection *s, struct ph_buf *ke
     put_partition(ph_uuid_value(&s->states_id), keys);
 }
 
-/* Appends a key for each name in SET, after PREFIX. With ID, it is the key of an annotation. */
+/* Appends a key for each name in SET, after PREFIX. With INDEX, it is the key of an entry in the name's shard of that index. */
 static void put_names(const struct ph_selection *s, enum ph_selected set, const char *prefix,
-                      const struct ph_value *id, struct ph_buf *keys)
+                      const struct ph_record_kind *index, struct ph_buf *keys)
 {
     PH_LOCAL_BUF(key, SIZE_MAX);
     for (const struct member *at = ph_map_first(&s->sets[set]); at != NULL;
@@ -313,10 +313,12 @@ static void put_names(const struct ph_selection *s, enum ph_selected set, const 
         ph_buf_clear(&key);
         ph_buf_str(&key, prefix);
         ph_buf_bytes(&key, at->value);
-        if (id == NULL) {
+        if (index == NULL) {
             ph_flat_row_put(keys, ph_text(ph_buf_view(&key)));
         } else {
-            ph_flat_row_put(keys, *id, ph_text(ph_buf_view(&key)), ph_text(ph_buf_view(&key)));
+            const struct ph_uuid id =
+                ph_record_rows_id((enum ph_record_id)index->id, ph_id_stored(at->value));
+            ph_flat_row_put(keys, ph_uuid_value(&id), ph_text(ph_buf_view(&key)), ph_text(ph_buf_view(&key)));
         }
     }
 }
@@ -325,12 +327,7 @@ static void put_set(const struct ph_selection *s, enum ph_selected set, struct p
 {
     for (const struct member *at = ph_map_first(&s->sets[set]); at != NULL;
          at = ph_map_next(&s->sets[set], &at->node)) {
-        const struct ph_value id = id_value(at);
-        if (set == PH_SELECTED_USER_INDEX) {
-            put_names(s, PH_SELECTED_ACCOUNT, "/", &id, keys);
-        } else {
-            put_partition(id, keys);
-        }
+        put_partition(id_value(at), keys);
     }
 }
 
@@ -360,7 +357,11 @@ void ph_selection_put_keys(const struct ph_selection *s, enum ph_table_key kind,
         break;
     case PH_KEY_ANNOTATIONS:
         ph_selection_put_state_keys(s, keys);
-        put_set(s, PH_SELECTED_USER_INDEX, keys);
+        for (size_t i = 0; i < ph_record_kind_count; i++) {
+            if (is_copied(&ph_record_kinds[i], PH_OWNER_INDEX)) {
+                put_names(s, PH_SELECTED_ACCOUNT, "/", &ph_record_kinds[i], keys);
+            }
+        }
         put_set(s, PH_SELECTED_MAILBOX, keys);
         put_set(s, PH_SELECTED_ANNOTATIONS, keys);
         break;

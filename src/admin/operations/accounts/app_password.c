@@ -32,10 +32,14 @@ int ph_op_app_password_create(struct ph_operation *op)
 
 static int put_item(const struct ph_app_password_row *row, void *ctx)
 {
+    struct ph_operation *op = ctx;
+    if (!ph_app_password_is_valid(op->admin->accounts, row->user, row)) {
+        return PH_OK;
+    }
     return ph_op_item(
-        ctx, json_pack("{s:o, s:o, s:o, s:o}", "name", ph_op_string(row->name), "protocols",
-                       ph_op_string(row->protocols), "created", ph_op_date(row->created_ms), "last_used",
-                       row->last_used_ms == 0 ? json_string("never") : ph_op_date(row->last_used_ms)));
+        op, json_pack("{s:o, s:o, s:o, s:o}", "name", ph_op_string(row->name), "protocols",
+                      ph_op_string(row->protocols), "created", ph_op_date(row->created_ms), "last_used",
+                      row->last_used_ms == 0 ? json_string("never") : ph_op_date(row->last_used_ms)));
 }
 
 int ph_op_app_password_list(struct ph_operation *op)

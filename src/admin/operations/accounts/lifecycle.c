@@ -395,12 +395,13 @@ int ph_op_user_rename(struct ph_operation *op)
                        "%.160s became another account during the command: check it, and repeat the command",
                        ph_arena_strdup(&op->arena, from));
     }
+    PH_TRY(ph_op_flag(op, "force") ? PH_OK : ph_op_retention_check_move(op, user, to));
     PH_TRY(ph_op_report_rename(op, from, to, !keeps_old_address));
     if (is_dry) {
         return ph_user_rename_check(op->admin, from, to, keeps_old_address, op->err);
     }
     const char *postmaster = !keeps_old_address ? ph_op_postmaster_address(op, user) : NULL;
-    PH_TRY(ph_op_rename_with_warning(op, from, to, keeps_old_address));
+    PH_TRY(ph_user_rename(op->admin, from, to, keeps_old_address, op->err));
     ph_op_warn_of_lost_postmaster(op, postmaster, user);
     return PH_OK;
 }

@@ -5,6 +5,7 @@
 #include "admin/operations/functions.h"
 #include "admin/operations/permission.h"
 #include "auth/credential/tokens.h"
+#include "base/local.h"
 
 enum { DAYS = 365, DAYS_MAX = 36500 };
 
@@ -70,6 +71,9 @@ int ph_op_token_revoke(struct ph_operation *op)
 static int each_token(const struct ph_admin_token_row *row, void *ctx)
 {
     struct ph_operation *op = ctx;
+    if (ph_token_check_owner(op->admin->accounts, row, NULL) != PH_OK) {
+        return PH_OK;
+    }
     struct ph_bytes scopes = row->scopes;
     const struct ph_bytes domains = ph_token_domains(op->admin->accounts, &scopes, &op->arena);
     const struct ph_id user = ph_token_user(scopes);
@@ -86,5 +90,6 @@ static int each_token(const struct ph_admin_token_row *row, void *ctx)
 
 int ph_op_token_list(struct ph_operation *op)
 {
+    PH_TRY(ph_account_learn_changes(op->admin, op->err));
     return ph_store_admin_token_list(op->admin->db, each_token, op, op->err);
 }

@@ -14,9 +14,8 @@ ph_operation_run ph_op_retention_set, ph_op_retention_remove;
 /* Puts into the result's "notice" how much the rule CHANGE would delete. */
 int ph_op_retention_estimate(struct ph_operation *op, const struct ph_rule *change,
                              struct ph_expire_counts *out_counts) PH_MUST_USE;
-/* Renames a user (admin/account/user_rename.h), and warns if a mailbox comes under a shorter rule. */
-int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to,
-                              bool keeps_old_address) PH_MUST_USE;
+/* Returns PH_EDENIED if the address TO would put a mailbox of USER under a shorter rule. */
+int ph_op_retention_check_move(struct ph_operation *op, struct ph_id user, struct ph_bytes to) PH_MUST_USE;
 
 /* Completes OPTIONS with the layers, runs them, and puts the counts into the result. */
 int ph_op_run_expiry(struct ph_operation *op, struct ph_expire_options *options,

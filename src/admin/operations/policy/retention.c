@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes retention rules. Each change first counts what it would delete, because removing an exemption deletes mail too. */
 #include "account/holds.h"
-#include "admin/account/user_rename.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/policy/rules.h"
 #include "mailbox/separator.h"
 #include "task/expire_folders.h"
+#include "task/expire_journals.h"
 
 /* The client waits for the count, so it covers only a part of a large site. */
 enum { ESTIMATE_ROWS = 200000 };
@@ -104,59 +104,36 @@ int ph_op_retention_remove(struct ph_operation *op)
 
 /* ---- A user who moves to another domain ---- */
 
-static void warn_of_rule(struct ph_operation *op, struct ph_id user, const struct ph_rule *rule)
+int ph_op_retention_check_move(struct ph_operation *op, struct ph_id user, struct ph_bytes to)
 {
     const struct ph_admin *admin = op->admin;
-    const struct ph_expire_options options = {.accounts = admin->accounts,
-                                              .mailboxes = admin->mailboxes,
-                                              .clock = admin->clock,
-                                              .subaddress_separator = admin->subaddress_separator,
-                                              .user = user,
-                                              .follows_rules = true,
-                                              .is_dry_run = true};
-    struct ph_expire_counts counts;
-    struct ph_error ignored = {0};
-    ph_op_warn(op,
-               ph_arena_printf(&op->arena, "the user's mail is now under a shorter retention rule (%s)",
-                               ph_retention_describe(admin->accounts, rule,
-                                                     ph_mailboxes_separator(admin->mailboxes), &op->arena)));
-    if (ph_expire_run(&options, &counts, &ignored) == PH_OK) {
-        ph_op_warn(op, ph_arena_printf(&op->arena, "the next run deletes %s, and later runs %s",
-                                       amount(op, counts.expired, "message"),
-                                       amount(op, counts.waiting, "old message")));
+    struct ph_accounts *accounts = admin->accounts;
+    struct ph_scope moved = ph_scope_of(accounts, user, PH_BYTES(""), &op->arena);
+    if (!ph_rules_exist(accounts, PH_RULE_RETENTION) ||
+        ph_bytes_eq(moved.terms[PH_SCOPE_DOMAIN], ph_term_domain(to))) {
+        return PH_OK;
     }
-    ph_op_warn(op, "see `posthouse retention preview`");
-}
-
-int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to,
-                              bool keeps_old_address)
-{
-    struct ph_accounts *accounts = op->admin->accounts;
-    const struct ph_id user = ph_op_id_of(op, from);
+    moved.terms[PH_SCOPE_DOMAIN] = ph_term_domain(to);
+    struct ph_expire_journals journals;
+    ph_expire_journals_init(&journals);
+    const struct ph_rule *journal = NULL;
     struct ph_expire_folders folders = {0};
-    struct ph_error ignored = {0}; /* a damaged mailbox must not prevent the rename */
-    if (ph_rules_exist(accounts, PH_RULE_RETENTION)) {
-        (void)!ph_expire_folders_read(op->admin->mailboxes, user, &op->arena, &folders, &ignored);
-    }
-    const struct ph_rule **before = (const struct ph_rule **)ph_arena_alloc(
-        &op->arena, (folders.list.count + 1) * sizeof(const struct ph_rule *));
-    for (size_t i = 0; i < folders.list.count; i++) {
-        before[i] = ph_retention_find(accounts, user, &folders.list.items[i].level, NULL, &op->arena);
-    }
-    const int result = ph_user_rename(op->admin, from, to, keeps_old_address, op->err);
-    const struct ph_rule *shortest = NULL;
+    int result =
+        ph_expire_journals_find(&journals, accounts, admin->subaddress_separator, user, &journal, op->err);
+    result = result == PH_OK ? ph_expire_folders_read(admin->mailboxes, user, &op->arena, &folders, op->err)
+                             : result;
     for (size_t i = 0; result == PH_OK && i < folders.list.count; i++) {
-        const struct ph_rule *rule =
-            ph_retention_find(accounts, user, &folders.list.items[i].level, NULL, &op->arena);
-        const unsigned days = ph_retention_days(rule);
-        if (ph_retention_weakens(before[i], rule) &&
-            (shortest == NULL || days < ph_retention_days(shortest))) {
-            shortest = rule;
+        struct ph_mailbox_level *level = &folders.list.items[i].level;
+        level->journal = journal;
+        const struct ph_rule *rule = ph_retention_find_in(accounts, &moved, level, NULL, &op->arena);
+        if (ph_retention_weakens(ph_retention_find(accounts, user, level, NULL, &op->arena), rule)) {
+            result = ph_fail(
+                op->err, PH_EDENIED,
+                "a shorter retention rule (%.120s) would delete the user's mail: exempt the user with `retention set` first, or use --force",
+                ph_retention_describe(accounts, rule, ph_mailboxes_separator(admin->mailboxes), &op->arena));
         }
     }
-    if (shortest != NULL) {
-        warn_of_rule(op, user, shortest);
-    }
     ph_array_fini(&folders.list);
+    ph_expire_journals_fini(&journals);
     return result;
 }
