@@ -236,11 +236,9 @@ int ph_unheld_shares_describe(const struct ph_admin *admin, struct ph_id user, s
     struct unheld unheld = {
         {admin, user, arena, err}, ph_mailboxes_caps(admin->mailboxes)->acl_is_read_only, &text};
     if (unheld.is_all || ph_makers_any_unknown(ph_accounts_states(admin->accounts))) {
-        struct ph_shares *shares = NULL;
+        PH_LOCAL(ph_shares_unref) struct ph_shares *shares = NULL;
         PH_TRY(ph_shares_get(admin->mailboxes, user, &shares, err));
-        const int result = ph_shares_check_complete(shares, err);
-        ph_shares_unref(&shares);
-        PH_TRY(result);
+        PH_TRY(ph_shares_check_complete(shares, err));
         PH_TRY(ph_mailbox_list_shared(admin->mailboxes, &(struct ph_access){.user = user}, add_unheld,
                                       &unheld, err));
     }
