@@ -149,7 +149,7 @@ static const struct ph_sieve_included *load(struct ph_sieve_run *run, struct ph_
                    ? PH_ENOTFOUND
                    : env->callbacks.load_script(env->context, name, is_global, &included.script, &why);
     if (code == PH_EINVALID || code == PH_ELIMIT) {
-        ph_sieve_fail(run, code, "the included script '%.*s' does not compile: line %u, column %u: %s",
+        ph_sieve_fail(run, code, "the included script '%.*s' cannot run: line %u, column %u: %s",
                       PH_SIEVE_QUOTE(name), why.line, why.column, why.text);
     }
     if (!ph_sieve_found(run, code, "an included script") || included.script == NULL) {

@@ -7,7 +7,7 @@ import imaplib
 import pytest
 
 from support.damage import make_old
-from support.jmap import Jmap
+from support.jmap import CORE, Jmap
 from support.lockdown import lock_down_without_the_sweep, without_the_sweep, states
 from support.mail_path import OK, receive
 from support.managesieve import ManageSieve, literal
@@ -254,6 +254,73 @@ def test_a_script_is_held_until_it_is_activated(site, lock_down):
 
 
 @both_ways
+def test_an_included_script_is_held_until_it_is_stored_or_kept(site, lock_down):
+    def arrives(subject):
+        assert site.receive(ANN, subject) == 250
+        return subject in site.inbox(ANN)
+
+    def put(name, text):
+        site.run("sieve", "put", ANN, name, stdin=text)
+
+    put("extra", b"discard;")
+    put("spare", b"discard; stop;")
+    site.put_script(ANN, 'require "include"; include :optional "extra";')
+    assert not arrives("cached")
+    lock_down(site)
+    assert held(site) == [("scripts", name) for name in ("extra", "rules", "spare")]
+    site.run("sieve", "activate", ANN, "rules")
+    assert arrives("activated") and held(site) == [("scripts", "extra"), ("scripts", "spare")]
+
+    site.put_script(ANN, 'require "include"; include :optional "later"; discard;')
+    with ManageSieve(site.server.address("managesieve", "none")) as sieve:
+        assert sieve.authenticate(ANN, NEW).startswith(b"OK")
+        sieve.ok(b"RENAMESCRIPT", literal(b"spare"), literal(b"later"))
+    assert arrives("renamed"), "the script that includes it must not go on to discard the message"
+    traced = site.server.cli("sieve", "test", ANN, stdin=b"Subject: test\r\n\r\n", check=False)
+    assert b"held after a lockdown" in traced.stdout + traced.stderr
+    put("later", b"discard; stop;")
+    assert not arrives("stored") and held(site) == [("scripts", "extra")]
+
+    site.put_script(ANN, 'require "include"; include "extra";')
+    assert arrives("required")
+    keep(site, "scripts")
+    assert not arrives("kept") and held(site) == []
+
+
+def test_jmap_approves_only_the_script_that_it_stores_or_activates(site):
+    def call(method, **arguments):
+        calls = [[f"SieveScript/{method}", {"accountId": jmap.account, **arguments}, "0"]]
+        return jmap.request(calls, using=(CORE, "urn:ietf:params:jmap:sieve"))["methodResponses"][0][1]
+
+    site.put_script(ANN, "discard;")
+    swept(site)
+    with Jmap(site.server.address("jmap", "none"), ANN, NEW) as jmap:
+        [old] = call("get")["list"]
+        blob = jmap.upload(b'require "include"; include "part";', "application/sieve")
+        call("set", create={"new": {"name": "main", "blobId": blob}}, update={old["id"]: {"name": "part"}}, onSuccessActivateScript="#new")
+        assert site.receive(ANN, "renamed") == 250 and held(site) == [("scripts", "part")]
+        call("set", update={old["id"]: {"blobId": jmap.upload(b"discard; stop;", "application/sieve")}})
+    assert site.receive(ANN, "stored") == 250 and (site.inbox(ANN), held(site)) == (["renamed"], [])
+
+
+def test_an_approval_lasts_while_a_script_has_that_content(site):
+    site.put_script(ANN, "discard;")
+    swept(site)
+    before = len(states(site, "5"))
+    for name in ("copy", "other"):
+        site.run("sieve", "put", ANN, name, stdin=b"discard;")
+    assert site.receive(ANN) == 250 and site.inbox(ANN) == ["hello"], "a copy must not start the script that was active"
+    site.run("sieve", "activate", ANN, "copy")
+    site.run("sieve", "deactivate", ANN)
+    site.run("sieve", "delete", ANN, "copy")
+    site.run("sieve", "put", ANN, "other", stdin=b"keep;")
+    assert held(site) == []
+    for name in ("rules", "other"):
+        site.run("sieve", "delete", ANN, name)
+    assert len(states(site, "5")) == before
+
+
+@both_ways
 def test_only_the_users_own_sender_rules_are_held(site, lock_down):
     def patterns(password):
         return [rule["pattern"] for rule in Page(site.server).sign_in(ANN, password).call("GET", "senders")["rules"]]
@@ -378,7 +445,7 @@ def test_a_restore_approves_nothing(site):
     site.run("sieve", "delete", ANN, "rules")
     assert b"wait for `user review`" in site.server.cli("restore", site.backups / "before", "--domain", DOMAIN).stderr
     assert site.receive(ANN) == 250 and site.inbox(ANN) == ["hello"] and sees(site, BOB) == []
-    assert held(site) == [("shares", f"Plans with {BOB} (lr)")]
+    assert held(site) == [("shares", f"Plans with {BOB} (lr)"), ("scripts", "rules")]
 
 
 @both_ways

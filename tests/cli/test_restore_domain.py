@@ -126,7 +126,7 @@ def test_a_stolen_account_gets_no_redirect_back(site, selection):
         site.run("sieve", "delete", ANN, name)
     result = site.server.cli("restore", site.backups / "later", *selection)
     assert b"wait for `user review`" in result.stderr and scripts() == {"evil": False, "main": False}
-    assert site.json("user", "review", ANN, "--keep", "all")["kept"] == [{"kind": "scripts", "name": "main"}]
+    assert site.json("user", "review", ANN, "--keep", "all")["kept"] == [{"kind": "scripts", "name": name} for name in ("evil", "main")]
     assert re.findall(rb'the script "(\w+)" sends mail elsewhere', result.stderr) == [b"evil"]
     assert scripts() == {"evil": False, "main": True}
 

@@ -377,7 +377,12 @@ int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_id user
     int result = is_new ? ph_scripts_get_with_references(cache->mailboxes, &access, user, name, &scratch,
                                                          &stored.source, &stored.references, err)
                         : PH_OK;
-    if (result == PH_OK) {
+    if (result == PH_OK && is_new &&
+        ph_script_is_held(cache->mailboxes, user, stored.source, stored.references)) {
+        /* An error keeps the message. If an optional include were skipped, the rest of the script might discard it. */
+        *out_diagnostic = (struct ph_sieve_diagnostic){1, 1, "it is held after a lockdown; store it again"};
+        result = PH_EINVALID;
+    } else if (result == PH_OK) {
         result = ph_sieve_compile_within(stored.source, work_left, out_script, out_diagnostic) == PH_OK
                      ? PH_OK
                      : PH_EINVALID;

@@ -55,7 +55,7 @@ bool ph_compiled_scripts_has_admin(const struct ph_compiled_scripts *cache);
 bool ph_compiled_scripts_may_redirect(struct ph_compiled_scripts *cache);
 
 /* Returns a new reference to USER's script NAME. ACTIVE is from ph_scripts_active. PH_ENOTFOUND; PH_EINVALID with
- * *OUT_DIAGNOSTIC if the script does not compile; or an error of the store. WORK_LEFT is for ph_sieve_compile_within.
+ * *OUT_DIAGNOSTIC if the script does not compile or is held; or an error of the store. WORK_LEFT is for ph_sieve_compile_within.
  * *OUT_REFERENCES (script_ids.h) is in ARENA. */
 int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_id user,
                             const struct ph_active_script *active, struct ph_bytes name, int64_t *work_left,

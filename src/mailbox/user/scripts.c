@@ -140,7 +140,7 @@ struct ph_bytes ph_script_item(uint64_t version, struct ph_arena *arena)
     return ph_bytes_str(ph_arena_printf(arena, "%llu", (unsigned long long)version));
 }
 
-bool ph_script_is_held(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t version)
+static bool is_held(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t version)
 {
     struct ph_account_states *states = ph_mailboxes_account_states(mailboxes);
     if (mailboxes->scripts->layout->version_of == NULL || ph_epoch_of(states, user) == 0) {
@@ -150,6 +150,19 @@ bool ph_script_is_held(struct ph_mailboxes *mailboxes, struct ph_id user, uint64
     return !ph_epoch_allows(states, user, PH_RECORD_SCRIPTS, ph_script_item(version, &arena));
 }
 
+static uint64_t version_of(const struct ph_mailboxes *mailboxes, struct ph_script_text text)
+{
+    PH_LOCAL_ARENA(arena);
+    const struct ph_script_layout *layout = mailboxes->scripts->layout;
+    return layout->version_of != NULL ? layout->version_of(text, &arena) : 0;
+}
+
+bool ph_script_is_held(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes content,
+                       struct ph_bytes references)
+{
+    return is_held(mailboxes, user, version_of(mailboxes, (struct ph_script_text){content, references}));
+}
+
 /* Reads the list as clients see it. */
 static int read_shown(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_arena *arena,
                       struct ph_script_list *out_list, struct ph_error *err)
@@ -157,9 +170,9 @@ static int read_shown(struct ph_mailboxes *mailboxes, struct ph_id user, struct 
     PH_TRY(read_list(mailboxes, user, arena, out_list, err));
     for (size_t i = 0; i < out_list->count; i++) {
         struct ph_script_info *script = &out_list->items[i];
-        if (script->is_active && ph_script_is_held(mailboxes, user, script->version)) {
+        script->is_held = is_held(mailboxes, user, script->version);
+        if (script->is_active && script->is_held) {
             script->is_active = false;
-            script->is_held = true;
             out_list->state = state_of(out_list);
         }
     }
@@ -251,8 +264,10 @@ int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_id user, struct 
                       struct ph_error *err)
 {
     PH_TRY(find_active(mailboxes, user, out_active, err));
-    if (out_active->exists && ph_script_is_held(mailboxes, user, out_active->version)) {
+    if (out_active->exists && is_held(mailboxes, user, out_active->version)) {
         *out_active = (struct ph_active_script){0};
+    } else if (out_active->exists) {
+        out_active->state += ph_epoch_of(ph_mailboxes_account_states(mailboxes), user);
     }
     return PH_OK;
 }
@@ -264,22 +279,19 @@ struct change {
     struct ph_script_catalog catalog;
     struct ph_script_list list;
     pthread_mutex_t *lock;
-    const struct ph_script_info *replaced; /* the active script, if its approval ends with this change */
+    const struct ph_script_info *replaced; /* the script whose content this change removes */
 };
 
 static bool is_running(const struct change *change, const struct ph_script_info *script)
 {
     return script != NULL && script->is_active &&
-           !ph_script_is_held(change->catalog.mailboxes, change->catalog.user, script->version);
+           !is_held(change->catalog.mailboxes, change->catalog.user, script->version);
 }
 
-/* Approves VERSION in the place of the active script. */
 static int approve(struct change *change, uint64_t version, struct ph_error *err)
 {
     const struct ph_script_catalog *catalog = &change->catalog;
-    const struct ph_script_info *active = ph_script_list_active(&change->list);
-    change->replaced = active != NULL && active->version != version ? active : NULL;
-    return ph_script_is_held(catalog->mailboxes, catalog->user, version)
+    return is_held(catalog->mailboxes, catalog->user, version)
                ? ph_epoch_approve(ph_mailboxes_account_states(catalog->mailboxes), catalog->user,
                                   PH_RECORD_SCRIPTS, ph_script_item(version, catalog->arena), err)
                : PH_OK;
@@ -312,7 +324,11 @@ static int end_change(struct change *change, int result, struct ph_error *err)
         result = ph_db_apply(catalog->mailboxes->db, &catalog->plan, err);
         ph_script_cache_invalidate(scripts->cache, catalog->user); /* a failed plan may have applied too */
     }
-    if (result == PH_OK && change->replaced != NULL) {
+    size_t copies = 0; /* scripts with the same content share an approval */
+    for (size_t i = 0; change->replaced != NULL && i < change->list.count; i++) {
+        copies += change->list.items[i].version == change->replaced->version ? 1 : 0;
+    }
+    if (result == PH_OK && copies == 1) {
         result = ph_epoch_withdraw(ph_mailboxes_account_states(catalog->mailboxes), catalog->user,
                                    PH_RECORD_SCRIPTS,
                                    ph_script_item(change->replaced->version, &change->arena), err);
@@ -395,19 +411,20 @@ int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *acces
         struct ph_script_info script =
             old != NULL ? *old
                         : (struct ph_script_info){.id = ph_uuid_gen_next(mailboxes->ids), .name = name};
+        const struct ph_script_text text = {content, references};
+        const uint64_t version = version_of(mailboxes, text);
+        const struct ph_script_info *active = ph_script_list_active(&change.list);
+        /* Clients see a held script as inactive, so the approval must not start it. */
+        const bool would_start = !access->is_copy && active != NULL && !is_running(&change, active) &&
+                                 (active == old || active->version == version);
         script.stored_us = ph_real_us(mailboxes->clock);
-        change.catalog.layout->put(&change.catalog, &script, (struct ph_script_text){content, references},
-                                   script.size_bytes);
+        change.catalog.layout->put(&change.catalog, &script, text, script.size_bytes);
         /* A race between nodes can leave a deleted script's name as the active one. A new script must not inherit that. */
-        if (old == NULL && ph_bytes_eq(change.catalog.active, name)) {
+        if (would_start || (old == NULL && ph_bytes_eq(change.catalog.active, name))) {
             change.catalog.layout->activate(&change.catalog, NULL, NULL);
         }
-        if (is_running(&change, old) && !access->is_copy && change.catalog.layout->version_of != NULL) {
-            result = approve(&change,
-                             change.catalog.layout->version_of((struct ph_script_text){content, references},
-                                                               &change.arena),
-                             err);
-        }
+        change.replaced = old != NULL && old->version != version ? old : NULL;
+        result = access->is_copy ? PH_OK : approve(&change, version, err);
     }
     result = end_change(&change, result, err);
     return result == PH_OK && out_info != NULL ? read_info(mailboxes, user, name, out_info, err) : result;
@@ -422,9 +439,7 @@ int ph_scripts_activate(struct ph_mailboxes *mailboxes, const struct ph_access *
     if (result == PH_OK && name.len > 0 && script == NULL) {
         result = fail_not_found(name, err);
     }
-    if (result == PH_OK && script == NULL) {
-        change.replaced = ph_script_list_active(&change.list);
-    } else if (result == PH_OK && !access->is_copy) {
+    if (result == PH_OK && script != NULL && !access->is_copy) {
         result = approve(&change, script->version, err);
     }
     /* Another datacenter may have activated a script that has not arrived. */
@@ -480,6 +495,7 @@ int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *ac
             change.catalog.layout->activate(&change.catalog, script, NULL);
         }
         change.catalog.layout->remove(&change.catalog, script);
+        change.replaced = script;
     }
     return end_change(&change, result, err);
 }

@@ -35,7 +35,7 @@ struct ph_script_info {
     uint64_t version; /* changes with the content and the references */
     uint64_t size_bytes;
     bool is_active;
-    bool is_held;       /* it would be active, but for a lockdown (account/epoch.h) */
+    bool is_held;       /* by a lockdown (account/epoch.h): it counts as inactive, and cannot be included */
     uint64_t stored_us; /* when its content was last stored; if that is not recorded, when it was created */
 };
 
@@ -54,10 +54,11 @@ const struct ph_script_info *ph_script_list_find_id(const struct ph_script_list 
                                                     const struct ph_uuid *id);
 const struct ph_script_info *ph_script_list_active(const struct ph_script_list *list);
 
-/* An activation approves the script's version, and with it what that includes. */
+/* Storing or activating a script approves its version. That does not cover the scripts that it includes. */
 struct ph_bytes ph_script_item(uint64_t version, struct ph_arena *arena);
-/* Reports whether that version would be held if it were active. Does not block. */
-bool ph_script_is_held(struct ph_mailboxes *mailboxes, struct ph_id user, uint64_t version);
+/* Reports whether a lockdown holds the script with that CONTENT and those REFERENCES. Does not block. */
+bool ph_script_is_held(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_bytes content,
+                       struct ph_bytes references);
 
 /* Reads the content of the script NAME. PH_ENOTFOUND. */
 int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_id user,
@@ -101,8 +102,7 @@ int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *ac
 
 struct ph_active_script {
     bool exists;
-    uint64_t
-        state; /* as in struct ph_script_list, so it also changes with a script that the active one includes */
+    uint64_t state; /* changes with any of the user's scripts, and with their epoch */
     uint64_t version;
     size_t name_len;
     uint8_t name[PH_SCRIPT_NAME_MAX];

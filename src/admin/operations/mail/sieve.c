@@ -164,7 +164,8 @@ static int store(struct ph_operation *op, struct ph_id user, struct ph_bytes nam
             result = ph_scripts_activate(op->admin->mailboxes, &access, user, name, op->err);
         }
     }
-    info.is_active |= activates && (!is_copy || !ph_script_is_held(op->admin->mailboxes, user, info.version));
+    info.is_active |=
+        activates && (!is_copy || !ph_script_is_held(op->admin->mailboxes, user, text, references));
     json_object_update_new(op->result, describe(&info));
     return result;
 }
