@@ -243,6 +243,7 @@ def test_no_file_turns_on_what_a_change_of_customer_has_turned_off(site):
         alias add team@bank.test {BEA} --type group
         shared-mailbox create desk@bank.test team@bank.test
     """)
+    run_all(site, "domain add next.test\ndomain set next.test --customer next")
     text = dump(site.server, "bank.test").replace("customer: bank", "customer: next")
     assert [one["command"] for one in apply(site.server, text)["changes"]] == ["domain set bank.test --customer next"]
     assert apply(site.server, text)["changes"] == []
@@ -272,7 +273,7 @@ def test_an_old_file_gives_the_next_holder_nothing_of_a_renamed_user(site):
 
 def test_a_shared_mailbox_stays_one_after_a_change_of_customer(site):
     run_all(site, f"shared-mailbox create desk@bank.test {BEA}\nalias add info@bank.test desk@bank.test")
-    site.run("domain", "set", "bank.test", "--customer", "next")
+    site.run("domain", "set", "bank.test", "--customer", "next", "--force")
     text = dump(site.server, "--with-passwords")
     assert commands(site.server, text) == []
     copy = domain_reuse.make_site(site.stack)

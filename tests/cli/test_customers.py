@@ -378,7 +378,7 @@ def test_the_only_domain_of_a_customer_changes_hands_even_if_the_next_customer_i
     site.run("admin", "add", bob, "--role", "auditor", "--domain", "a.example")
     former = client(site.server, "former", domains=["a.example"])
     assert site.receive(ann) == 250
-    assert site.json("domain", "set", "a.example", "--customer", name)["losing"] == [f"auditor {bob}", "token former"]
+    assert site.json("domain", "set", "a.example", "--customer", name, "--force")["losing"] == [f"auditor {bob}", "token former"]
     assert former.status("GET", "/domains") == 401 and site.json("admin", "list") == []
     assert site.json("trace", "--to", ann)["messages"] != []
     assert client(site.server, "next", domains=["a.example"]).get(f"/trace?recipient={ann}")["messages"] == []

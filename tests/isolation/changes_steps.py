@@ -372,13 +372,14 @@ class Steps(RecordSteps):
             customer = self.pick(one for one in (None, "acme", "bank") if one != model.domains[name].customer)
         former, links = model.domains[name].customer, [one for one in model.crossing(name) if one.is_sure and not one.held_by]
         stays = not former or (len(model.peers(name)) == 1 and (is_same_owner or former not in model.named_customers))
-        widens = stays and any(one.customer == customer for one in model.domains.values() if customer) and any(
-            name in one.named for one in model.all_rights())
+        exists = any(one.customer == customer for one in model.domains.values() if customer)
+        widens = stays and exists and any(name in one.named for one in model.all_rights())
+        may_be_typo = customer and not exists and former and former in model.named_customers and not is_same_owner and model.users(name)
         options = " --force" * is_forced + " --same-owner" * (is_same_owner and has_option)
         line = f"domain set {name} --customer {customer or 'none'}{options}"
         answer = self.sweeping(line, only_rights=True) if former in model.named_customers and not is_same_owner else self.cli(line)
         is_change = former != customer
-        self.site.compare("change", self.log[-1], answer, is_forced, is_forced or not (is_change and (links or widens)))
+        self.site.compare("change", self.log[-1], answer, is_forced, is_forced or not (is_change and (links or widens or may_be_typo)))
         if answer and is_change:
             self.moves.append((name, former))
             model.domain_set(name, customer, is_same_owner)

@@ -2,7 +2,6 @@
 /* Domains, users and aliases. */
 #include "account/address.h"
 #include "account/domain_settings.h"
-#include "account/domain_tenure.h"
 #include "account/listing.h"
 #include "account/mapping/references.h"
 #include "admin/account/account_data.h"
@@ -33,8 +32,8 @@ int ph_op_domain_add(struct ph_operation *op)
     int result = ph_op_text(op, "domain", &domain);
     result = result == PH_OK ? ph_domain_canonical(domain, &op->arena, &domain, op->err) : result;
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    result = result == PH_OK ? ph_op_domain_prepare_addition(op, domain) : result;
     result = result == PH_OK ? ph_domain_add(op->admin->accounts, domain, op->err) : result;
-    result = result == PH_OK ? ph_domain_tenure_note_addition(op->admin->accounts, domain, op->err) : result;
     const bool has_key = !ph_op_flag(op, "no-key");
     return has_key && (result == PH_OK || result == PH_ECONFLICT) ? ph_op_dkim_provide(op) : result;
 }

@@ -245,6 +245,17 @@ static int survey(struct change *c)
                        "list them with --dry-run and remove them, or use --force",
                        summarize(op, c->links.former));
     }
+    bool has_users = false;
+    PH_TRY(c->has_new_owner && c->name.len > 0 && c->partner.len == 0
+               ? ph_user_list(op->admin->accounts, c->domain, note_use, &has_users, op->err)
+               : PH_OK);
+    if (has_users) {
+        return ph_fail(
+            op->err, PH_ECONFLICT,
+            "the customer %.60s does not exist: use `domain set` with --force to hand the domain over and "
+            "lock its accounts, or with --same-owner to lock none",
+            text_of(op, c->name));
+    }
     return json_array_size(c->widening) == 0
                ? PH_OK
                : ph_fail(op->err, PH_ECONFLICT,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * `domain remove`. With its users, everything is checked before anything is deleted. The domain is then suspended, each user is
- * removed by `user remove`, and the domain's row goes last. So a repeated command completes an interrupted one.
+ * `domain remove`. Everything is checked before anything is deleted. The domain is suspended, and loses its users, its mappings and
+ * its row, and then its customer and its rules. The suspension ends last, so a name that has one but no row is an unfinished removal.
+ * A repeated command completes it, and `domain add` refuses the name until then.
  */
 #include "account/address.h"
 #include "account/customers.h"
@@ -11,6 +12,7 @@
 #include "admin/account/domain_move.h"
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/customer_links.h"
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/domain_references.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/policy/rules.h"
@@ -27,6 +29,7 @@ struct removal {
     struct ph_bytes domain;
     PH_ARRAY(struct ph_id) users;
     json_int_t held_messages;
+    bool is_unfinished; /* an earlier command has deleted the row */
 };
 
 static const char *text_of(const struct removal *r, struct ph_bytes text)
@@ -125,6 +128,36 @@ static int learn_everywhere(const struct removal *r)
                          cause.text);
 }
 
+/* Returns PH_ENOTFOUND if the domain has no row. */
+static int find_row(struct removal *r)
+{
+    const struct ph_admin *admin = r->op->admin;
+    int result = ph_store_domain_check(admin->db, r->domain, r->op->err);
+    if (result == PH_ENOTFOUND && ph_domain_is_suspended(admin->accounts, r->domain)) {
+        result = learn_everywhere(r);
+        const bool was_everywhere = ph_db_set_everywhere(true);
+        result = result == PH_OK ? ph_store_domain_check(admin->db, r->domain, r->op->err) : result;
+        (void)ph_db_set_everywhere(was_everywhere);
+        r->is_unfinished = result == PH_ENOTFOUND && ph_domain_is_suspended(admin->accounts, r->domain);
+    }
+    return result;
+}
+
+int ph_op_domain_prepare_addition(struct ph_operation *op, struct ph_bytes domain)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct removal r = {op, domain};
+    const bool is_reused = ph_domain_tenure_start_us(accounts, domain) != 0;
+    const int result = is_reused || ph_domain_is_suspended(accounts, domain) ? find_row(&r) : PH_OK;
+    if (r.is_unfinished) {
+        return ph_fail(
+            op->err, PH_EBUSY,
+            "the domain is being removed; if that was interrupted, run `posthouse domain remove %.150s`",
+            text_of(&r, domain));
+    }
+    return result == PH_ENOTFOUND ? ph_domain_tenure_note_addition(accounts, domain, op->err) : result;
+}
+
 static int list_users(struct removal *r)
 {
     const bool was_everywhere = ph_db_set_everywhere(!ph_op_flag(r->op, "dry-run"));
@@ -141,7 +174,10 @@ static int check(struct removal *r)
     PH_TRY(ph_domain_canonical(r->domain, &op->arena, &r->domain, op->err));
     PH_TRY(ph_op_flag(op, "dry-run") ? ph_account_learn_changes(op->admin, op->err) : learn_everywhere(r));
     PH_TRY(ph_holds_check_domain_free(accounts, r->domain, PH_DB_EVERY_DATACENTER_IF_USED, op->err));
-    PH_TRY(ph_store_domain_check(op->admin->db, r->domain, op->err));
+    const int found = find_row(r);
+    if (found != PH_OK) {
+        return r->is_unfinished ? PH_OK : found;
+    }
     PH_TRY(list_users(r));
     if (ph_op_flag(op, "with-users")) {
         return check_users(r);
@@ -198,7 +234,6 @@ static int remove_user(struct removal *r, struct ph_id user)
 static int remove_users(struct removal *r)
 {
     struct ph_operation *op = r->op;
-    PH_TRY(ph_domain_set_suspended(op->admin->accounts, r->domain, true, op->err));
     for (size_t i = 0; i < r->users.count; i++) {
         PH_TRY(remove_user(r, r->users.items[i]));
         if (ph_op_is_time_to_tell(op)) {
@@ -212,6 +247,19 @@ static int remove_users(struct removal *r)
     return PH_OK;
 }
 
+/* The row stays if a user was added in the meantime. */
+static int remove_row(const struct removal *r, const struct ph_domain_references *references)
+{
+    struct ph_operation *op = r->op;
+    int result = ph_customer_links_note_removal(op, r->domain);
+    result = result == PH_OK ? ph_domain_references_end_domain_aliases(references) : result;
+    const bool was_everywhere = ph_db_set_everywhere(true);
+    result = result == PH_OK ? ph_domain_remove(op->admin->accounts, r->domain, op->err) : result;
+    (void)ph_db_set_everywhere(was_everywhere);
+    ph_op_dkim_forget_domain(op);
+    return result == PH_EBUSY ? refuse_users(r) : result;
+}
+
 static int remove_rights_and_rules(const struct removal *r)
 {
     int result = ph_op_customer_leave(r->op, r->domain);
@@ -219,55 +267,38 @@ static int remove_rights_and_rules(const struct removal *r)
     return result == PH_OK ? ph_op_forget_rules(r->op, ph_rules_forget_domain, r->domain) : result;
 }
 
-static int remove_settings(const struct removal *r)
+static int remove_domain(struct removal *r, const struct ph_domain_references *references,
+                         uint64_t *out_quarantined)
 {
     struct ph_operation *op = r->op;
+    struct ph_accounts *accounts = op->admin->accounts;
+    PH_TRY(ph_domain_set_suspended(accounts, r->domain, true, op->err));
+    PH_TRY(remove_users(r));
+    PH_TRY(ph_domain_move_forget(accounts, r->domain, op->err));
+    PH_TRY(r->is_unfinished ? PH_OK : remove_row(r, references));
     PH_TRY(remove_rights_and_rules(r));
     PH_TRY(ph_op_quota_remove(op, PH_QUOTA_DOMAIN, r->domain));
-    return ph_domain_is_suspended(op->admin->accounts, r->domain)
-               ? ph_domain_set_suspended(op->admin->accounts, r->domain, false, op->err)
-               : PH_OK;
+    PH_TRY(ph_op_flag(op, "with-users") || r->is_unfinished
+               ? ph_op_queue_delete_quarantined(op, r->domain, out_quarantined)
+               : PH_OK);
+    return ph_domain_set_suspended(accounts, r->domain, false, op->err);
 }
 
-/* The settings go after the row, which fails if a user was added in the meantime. The customer goes before it, so that no
- * interruption leaves the name to that customer. */
-static int remove_domain(struct removal *r, const struct ph_domain_references *references)
-{
-    struct ph_accounts *accounts = r->op->admin->accounts;
-    int result = ph_domain_move_forget(accounts, r->domain, r->op->err);
-    result = result == PH_OK ? ph_customer_links_note_removal(r->op, r->domain) : result;
-    result = result == PH_OK ? ph_domain_references_end_domain_aliases(references) : result;
-    if (result == PH_OK && ph_customer_name(accounts, r->domain, &r->op->arena).len > 0) {
-        result = ph_op_customer_leave(r->op, r->domain);
-    }
-    const bool was_everywhere = ph_db_set_everywhere(true);
-    result = result == PH_OK ? ph_domain_remove(accounts, r->domain, r->op->err) : result;
-    (void)ph_db_set_everywhere(was_everywhere);
-    if (result != PH_OK) {
-        return result == PH_EBUSY ? refuse_users(r) : result;
-    }
-    ph_op_dkim_forget_domain(r->op);
-    return remove_settings(r);
-}
-
-static int remove_all(struct removal *r)
+static int remove_and_report(struct removal *r)
 {
     struct ph_operation *op = r->op;
     struct ph_domain_references *references = NULL;
-    int result = ph_domain_references_read(op, r->domain, &references);
-    result = result == PH_OK ? remove_users(r) : result;
-
-    /* There may be many, and the command cannot be repeated once the row is gone. */
-    result = result == PH_OK ? remove_rights_and_rules(r) : result;
     uint64_t quarantined = 0;
-    result = result == PH_OK ? ph_op_queue_delete_quarantined(op, r->domain, &quarantined) : result;
-    result = result == PH_OK ? remove_domain(r, references) : result;
+    PH_TRY(ph_domain_references_read(op, r->domain, &references));
+    const int result = remove_domain(r, references, &quarantined);
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
         return ph_fail(op->err, result, "the removal is incomplete, so repeat the command: %.180s",
                        cause.text);
     }
-    json_object_set_new(op->result, "removed_users", json_integer((json_int_t)r->users.count));
+    if (ph_op_flag(op, "with-users")) {
+        json_object_set_new(op->result, "removed_users", json_integer((json_int_t)r->users.count));
+    }
     if (quarantined > 0) {
         json_object_set_new(op->result, "deleted_from_quarantine", json_integer((json_int_t)quarantined));
     }
@@ -278,22 +309,12 @@ static int remove_all(struct removal *r)
     return PH_OK;
 }
 
-static int remove_empty(struct removal *r)
-{
-    struct ph_domain_references *references = NULL;
-    PH_TRY(ph_domain_references_read(r->op, r->domain, &references));
-    PH_TRY(remove_domain(r, references));
-    ph_domain_references_report(references, false);
-    return PH_OK;
-}
-
 int ph_op_domain_remove(struct ph_operation *op)
 {
     struct removal r = {.op = op};
     int result = check(&r);
     if (result == PH_OK && !op->is_rehearsal) {
-        int (*const change)(struct removal *) = ph_op_flag(op, "with-users") ? remove_all : remove_empty;
-        result = ph_op_flag(op, "dry-run") ? preview(&r) : change(&r);
+        result = ph_op_flag(op, "dry-run") ? preview(&r) : remove_and_report(&r);
     }
     ph_array_fini(&r.users);
     return result;
