@@ -70,6 +70,19 @@ def test_a_removed_user_does_not_return_in_silence(site):
     assert ("deputy", AL) not in access(site, AMY) and site.receive("info@acme.test") == 550
 
 
+def test_an_old_file_gives_the_next_holder_no_rule_of_the_last(site):
+    run_all(site, f"""
+        deputy add {AL} {AMY} --send-as
+        policy set {AL} outside-forwarding deny
+        sender block spam.example --user {AL}
+        alias add al+shop@acme.test {OUTSIDE}
+    """)
+    text = dump(site.server)
+    site.run("user", "remove", AL, "--yes", "--force")
+    site.add(AL)
+    assert apply(site.server, text)["changes"] == []
+
+
 def test_a_renamed_user_stays_removed_and_a_leaver_gets_no_mail_of_a_group(site):
     text = dump(site.server, "--with-passwords")
     run_all(site, f"user rename {AL} alan@acme.test\nuser remove alan@acme.test --yes")

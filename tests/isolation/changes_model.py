@@ -351,6 +351,9 @@ class Model:
         self.edges.append(Edge(kind, source, target, author, is_sure, since=self.tick(), account=account))
         if kind in MAPPINGS:
             self.domains[domain_of(source)].had_addresses = True
+            for one in self.accounts:  # only the alias that the rename made must be a login name
+                if source in one.names:
+                    one.names[source] = False
 
     # ---- Users ----
 
@@ -437,12 +440,12 @@ class Model:
             edge.since = edge.since if self.is_stale(edge) else self.tick()  # the tenure of the new domain does not concern it
         self.doubt([one for one in account.marks if one.is_of_address])
         old, account.name = account.name, name
-        account.names[old] = with_domain
         self.end(self.find("alias", source=name), "replacement")
         self.retarget(old, name)
         for edge in self.find(source=old):
             edge.source = name
         self.add("alias", old, name)
+        account.names[old] = with_domain
         self.domains[domain_of(name)].had_addresses = True
         self.removed.discard(name)
         self.doubt([one for one in self.links if account in (one.account, one.maker)])

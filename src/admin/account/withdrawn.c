@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/account/withdrawn.h"
 
+#include "account/domain_tenure.h"
 #include "account/epoch.h"
 #include "account/mapping/planned.h"
 #include "account/mapping/references.h"
@@ -51,10 +52,24 @@ int ph_forward_find_lockdown(const struct ph_admin *admin, const struct ph_mappi
     return found == 1 ? PH_OK : found;
 }
 
+/* Returns the last Unix time at which TERM had its address, or 0 if it has not ended. */
+static uint64_t last_held_us(const struct ph_rule_job *job, struct ph_bytes term)
+{
+    struct ph_accounts *accounts = job->admin->accounts;
+    const struct ph_id id = ph_term_id(term);
+    const uint64_t since_us = ph_id_is_set(id) && ph_id_has_ended(ph_accounts_states(accounts), id)
+                                  ? ph_name_held_since_us(accounts, ph_user_name(accounts, id))
+                                  : 0;
+    return since_us > 0 ? since_us - 1 : 0;
+}
+
+/* The rule of a removed account is deleted after its id has ended, but it never was the next holder's. */
 int ph_withdrawn_note_rule(const struct ph_rule_job *job, enum ph_account_state kind,
                            const struct ph_rule *rule)
 {
+    const uint64_t subject_us = last_held_us(job, rule->subject);
     const struct ph_granted granted = {(int)kind, ph_rule_name_of(job, rule->subject),
-                                       ph_rule_name_of(job, rule->key)};
+                                       ph_rule_name_of(job, rule->key),
+                                       subject_us > 0 ? subject_us : last_held_us(job, rule->key)};
     return ph_withdrawn_note(job->admin->accounts, &granted, job->err);
 }

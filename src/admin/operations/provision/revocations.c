@@ -140,12 +140,19 @@ static const char *user_of(struct ph_provision_plan *plan, const char *name)
     return ph_provision_has_user(plan, text) ? text : ph_arena_strdup(&op->arena, base);
 }
 
-/* Reports whether NAME, which may be NULL, is a user who got that address after AT_US. */
+/* Reports whether NAME, which may be NULL, is an address or a subaddress of a user who got it after AT_US. */
 static bool is_later_holder(struct ph_provision_plan *plan, const char *name, uint64_t at_us)
 {
-    return at_us > 0 && name != NULL &&
-           ph_name_held_since_us(plan->op->admin->accounts, ph_bytes_str(name)) > at_us &&
-           ph_provision_has_user(plan, name);
+    struct ph_operation *op = plan->op;
+    if (at_us == 0 || name == NULL) {
+        return false;
+    }
+    const struct ph_bytes user =
+        ph_provision_has_user(plan, name)
+            ? ph_bytes_str(name)
+            : ph_policy_base_address(ph_bytes_str(name), op->admin->subaddress_separator, &op->arena);
+    return ph_name_held_since_us(op->admin->accounts, user) > at_us &&
+           ph_provision_has_user(plan, ph_arena_strdup(&op->arena, user));
 }
 
 /* Reports whether the store has a grant of KIND with NAMES. */
