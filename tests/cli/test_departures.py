@@ -8,7 +8,7 @@ import pytest
 
 from support import logins
 from support.domain_rename import run_all
-from support.domain_reuse import make_site
+from support.domain_reuse import POSTMASTER, make_site
 from support.imap import Plain
 from support.site import PASSWORD, STRANGER, letter
 from support.tenures import warning
@@ -326,6 +326,28 @@ def test_the_next_holder_meets_no_alias_or_route_of_a_subaddress(site, commands)
     assert [site.receive(address, address) for address in TAGGED] == [250] * 3
     site.settle()
     assert (site.inbox(AL), site.inbox(BO), site.relay.received) == (TAGGED, [], [])
+
+
+@pytest.mark.parametrize("kind", ["alias", "group"])
+def test_the_next_holder_meets_no_route_of_an_alias(site, kind):
+    run_all(site, f"alias add {HR} {BO} -t {kind}\nalias add {HR} {CY} -t {kind}\nroute add {HR} default\nalias remove {HR} {CY} -t {kind}")
+    assert "route remove" in site.refusal("alias", "remove", HR, BO, "-t", kind)
+    assert site.receive(HR, "routed") == 250
+    site.settle()
+    site.run("user", "remove", BO, "--yes")
+    site.add(HR)
+    assert site.receive(HR, "own") == 250
+    site.settle()
+    assert (site.inbox(HR), site.relay.received, site.json("route", "list")) == (["own"], [(HR, "routed")], [])
+
+
+def test_the_address_of_the_postmaster_is_not_given_up(site):
+    run_all(site, f"user rename {POSTMASTER} {HR}\nalias add {HR} {HOME} --type forward")
+    assert "smtp.postmaster" in site.refusal("alias", "remove", POSTMASTER, HR)
+    assert "smtp.postmaster" in site.refusal("user", "remove", HR, "--yes")
+    run_all(site, f"alias add {POSTMASTER} ali@example.org\nalias remove {POSTMASTER} {HR}")
+    assert "smtp.postmaster" in site.refusal("alias", "remove", "ali@example.org", AL)
+    assert site.receive("postmaster", "kept") == 250 and site.inbox(AL) == ["kept"]
 
 
 def test_the_subaddresses_of_a_renamed_user_last_as_long_as_the_old_address(site):

@@ -157,6 +157,33 @@ def test_the_former_customer_neither_logs_in_nor_gets_the_mail_of_the_next(site,
     assert site.relay.received == [(OUTSIDE, "confirmed")]
 
 
+@pytest.mark.parametrize("rule", [f"policy set shop.test journal {OUTSIDE}", f"policy set {SAM} journal {OUTSIDE}",
+                                  "route add shop.test smtp:old.example.net:25", f"route add {SAM} smtp:old.example.net:25",
+                                  "route add desk@shop.test smtp:old.example.net:25"])
+def test_a_route_or_an_outside_journal_stops_a_handover(site, rule):
+    run_all(site, f"{rule}\npolicy set all journal {OUTSIDE}\nroute add acme.test default")
+    [link] = site.json(*HAND_OVER.split(), "--dry-run")["other_links"]
+    assert rule.split()[-1] in link and f"({link})" in site.refusal(*HAND_OVER.split())
+    assert site.login(SAM) == OK and site.acme.get("/domains") == ["acme.test", "shop.test"]
+    assert site.json("domain", "set", "shop.test", "--customer", "third", "--same-owner")["other_links"] == [link]
+    assert site.json(*HAND_OVER.split(), "--force")["other_links"] == [link]
+    assert site.json("domain", "set", "shop.test", "--customer", "none", "--dry-run")["other_links"] == [link]
+
+
+def test_a_journal_in_the_sites_own_domain_stops_no_handover(site):
+    site.run("policy", "set", "shop.test", "journal", POSTMASTER)
+    assert site.json(*HAND_OVER.split())["other_links"] == [f"policy shop.test journal {POSTMASTER}"]
+
+
+def test_the_old_domain_of_a_renamed_postmaster_is_not_given_up():
+    with contextlib.ExitStack() as stack:
+        site = make_site(stack, smtp={"postmaster": BEA})
+        site.run("domain", "rename", "bank.test", "credit.test")
+        assert "smtp.postmaster" in site.refusal("domain", "remove", "bank.test", "--yes")
+        assert site.receive("postmaster", "kept") == 250 and site.inbox("bea@credit.test") == ["kept"]
+        site.run("domain", "remove", "bank.test", "--yes", "--force")
+
+
 def test_the_first_customer_of_a_renamed_domain_locks_nobody_out(site):
     run_all(site, "domain add lone.test")
     site.add("lee@lone.test")

@@ -2,7 +2,6 @@
 #include "admin/account/rule_cleanup.h"
 
 #include "account/domain_settings.h"
-#include "account/mapping/holders.h"
 #include "admin/account/account_data.h"
 #include "admin/account/withdrawn.h"
 #include "base/local.h"
@@ -81,7 +80,7 @@ static const struct {
     {PH_RULE_SEND_AS, PH_RULE_KEY, "its send-as grants were revoked"},
     {PH_RULE_POSTER, PH_RULE_KEY, "it is no longer a poster"},
     {PH_RULE_POSTER, PH_RULE_SUBJECT, "its list of posters was removed"},
-
+    {PH_RULE_ROUTE, PH_RULE_SUBJECT, "its route was removed"},
     {PH_RULE_SETTING, PH_RULE_VALUE, "it is still set as a journal"},
 };
 
@@ -94,27 +93,6 @@ static int check_ended(const struct ph_rule_job *job, struct ph_id group, struct
     }
     const int result = ph_rule_check_group(job, address);
     return result == PH_OK ? PH_ENOTFOUND : result == PH_ENOTFOUND ? PH_OK : result;
-}
-
-/* A route is no right, and takes the mail whether or not the address has targets. That of a user's address ends with the user. */
-static int keep_route(const struct ph_rule_job *job, struct ph_id group, struct ph_bytes address)
-{
-    struct ph_accounts *accounts = job->admin->accounts;
-    const struct ph_rule old =
-        ph_rule_find(accounts, PH_RULE_ROUTE, ph_term_holder(group, job->arena), PH_BYTES(""), job->arena);
-    struct ph_rule route = old;
-    if (old.value.len == 0 || ph_user_is_current(accounts, group)) {
-        return PH_OK;
-    }
-    struct ph_bytes owner =
-        ph_account_state_view(ph_accounts_states(accounts), PH_ACCOUNT_ATTACHED, group.text);
-    owner = ph_bytes_first(owner, ph_bytes_find(owner, '\n'));
-    route.subject = ph_term_holder(ph_user_id(accounts, address), job->arena);
-    if (owner.len == 0 || ph_user_is_current(accounts, ph_id_stored(owner))) {
-        PH_TRY(ph_address_attach_to_user(accounts, address, job->err));
-        PH_TRY(ph_rule_set(accounts, PH_RULE_ROUTE, &route, job->err));
-    }
-    return drop(job, PH_RULE_ROUTE, &old);
 }
 
 int ph_rules_forget_group(const struct ph_rule_job *job, struct ph_bytes address, const char **out_warning)
@@ -139,10 +117,7 @@ int ph_rules_forget_group(const struct ph_rule_job *job, struct ph_bytes address
         /* Without its setting, a wider journal would apply unnoticed. */
         PH_TRY(part == PH_RULE_VALUE ? PH_OK : ph_rules_drop(job, group_rules[i].kind, part, rules));
     }
-    return ph_id_is_set(group) && ph_rules_exist(job->admin->accounts, PH_RULE_ROUTE) &&
-                   ph_rule_check_group(job, address) == PH_ENOTFOUND
-               ? keep_route(job, group, address)
-               : PH_OK;
+    return PH_OK;
 }
 
 /* ---- Domains ---- */

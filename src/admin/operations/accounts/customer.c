@@ -239,11 +239,11 @@ static int survey(struct change *c)
     if (ph_op_flag(op, "force") || ph_op_flag(op, "dry-run")) {
         return PH_OK;
     }
-    if (json_array_size(c->links.former) > 0) {
+    if (json_array_size(c->links.obstacles) > 0) {
         return ph_fail(op->err, PH_ECONFLICT,
-                       "the domain still has links to its customer's other domains (%s): "
+                       "the domain still has links that may lead to its customer (%s): "
                        "list them with --dry-run and remove them, or use --force",
-                       summarize(op, c->links.former));
+                       summarize(op, c->links.obstacles));
     }
     bool has_users = false;
     PH_TRY(c->has_new_owner && c->name.len > 0 && c->partner.len == 0

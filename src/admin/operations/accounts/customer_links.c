@@ -15,13 +15,14 @@
 
 void ph_customer_links_init(struct ph_customer_links *links)
 {
-    *links = (struct ph_customer_links){json_array(), json_array(), json_array(), json_array()};
+    *links = (struct ph_customer_links){json_array(), json_array(), json_array(), json_array(), json_array()};
 }
 
 void ph_customer_links_fini(struct ph_customer_links *links)
 {
     json_decref(links->former);
     json_decref(links->others);
+    json_decref(links->obstacles);
     json_decref(links->outside);
     json_decref(links->held);
     ph_array_fini(&links->items.list);
@@ -41,7 +42,9 @@ static void add_former(struct ph_operation *op, const struct ph_access_item *ite
                        struct ph_customer_links *links)
 {
     const int kind = item->kind->id;
-    add_text(links->former, ph_op_describe_access(op, item));
+    const char *text = ph_op_describe_access(op, item);
+    add_text(links->former, text);
+    add_text(links->obstacles, text);
     if (kind != PH_RECORD_REDIRECTS && kind != PH_RECORD_FILINGS) {
         ph_array_push(&links->to_end, item);
     }
@@ -59,6 +62,18 @@ static void add_unconfirmed(struct ph_operation *op, const struct ph_access_item
     if (is_removed) {
         ph_array_push(&links->to_end, item);
     }
+}
+
+/* ITEM is a rule of a domain that gets a new owner, and leads to the domain TO unless it is a route. */
+static int note_obstacle(struct ph_operation *op, const struct ph_access_item *item, struct ph_bytes to,
+                         struct ph_customer_links *links)
+{
+    const int result =
+        item->kind->id == PH_RULE_SETTING ? ph_domain_check(op->admin->accounts, to, op->err) : PH_OK;
+    if (result == PH_ENOTFOUND || item->kind->id == PH_RULE_ROUTE) {
+        add_text(links->obstacles, ph_op_describe_access(op, item));
+    }
+    return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
 struct inbound_search {
@@ -137,6 +152,7 @@ int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, stru
                 add_unconfirmed(op, item, links);
             } else {
                 add_text(links->others, ph_op_describe_access(op, item));
+                PH_TRY(has_new_owner && is_outbound ? note_obstacle(op, item, to, links) : PH_OK);
             }
         }
     }

@@ -11,6 +11,8 @@ struct ph_customer_links {
     json_t *
         former; /* between the domain and its customer's other domains, in both directions; the change ends them */
     json_t *others; /* between the domain and anything else that its next customer does not own */
+    /* FORMER, and those of OTHERS that may send a new owner's mail to the former one: routes and outside journals. */
+    json_t *obstacles;
     /* What a new owner must confirm is in these two instead. */
     json_t *outside; /* targets of the domain's aliases and groups, which the change removes */
     json_t *held;    /* forwards, redirects and shares of its accounts, which a new epoch turns off */

@@ -29,7 +29,8 @@ static bool is_only_recipient(struct ph_operation *op, const char *address, stru
     struct ph_error ignored = {0};
     return ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, ph_bytes_str(address),
                                &op->arena, &targets, &ignored) == PH_OK &&
-           targets.outside_count == 0 && targets.count == 1 && ph_id_eq(targets.list[0].user, user);
+           (ph_id_eq(targets.owner, user) ||
+            (targets.outside_count == 0 && targets.count == 1 && ph_id_eq(targets.list[0].user, user)));
 }
 
 static bool has_postmaster(const struct ph_operation *op)

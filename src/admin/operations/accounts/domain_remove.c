@@ -69,16 +69,22 @@ static bool depends_on_domain(const struct removal *r, struct ph_bytes address)
     return is_only || is_inside(r, address);
 }
 
+/* A domain without users may still have the alias that smtp.postmaster names, as after a rename. */
+static int check_postmaster(const struct removal *r)
+{
+    return ph_op_flag(r->op, "force") || !depends_on_domain(r, ph_bytes_str(r->op->admin->postmaster))
+               ? PH_OK
+               : ph_fail(r->op->err, PH_EDENIED,
+                         "%.120s gets the mail for postmaster: change smtp.postmaster first, or use --force",
+                         text_of(r, r->domain));
+}
+
 static int check_duties(const struct removal *r)
 {
     struct ph_operation *op = r->op;
     struct ph_accounts *accounts = op->admin->accounts;
     const struct ph_rule_job job = ph_op_rule_job(op);
-    if (op->admin->postmaster != NULL && depends_on_domain(r, ph_bytes_str(op->admin->postmaster))) {
-        return ph_fail(op->err, PH_EDENIED,
-                       "%.120s gets the mail for postmaster: change smtp.postmaster first, or use --force",
-                       text_of(r, r->domain));
-    }
+    PH_TRY(check_postmaster(r));
     for (const struct ph_rule *rule = ph_rules_of(accounts, PH_RULE_SETTING, PH_BYTES(""), &op->arena);
          rule != NULL; rule = rule->next) {
         if (ph_bytes_eq(rule->key, ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name)) &&
@@ -182,7 +188,7 @@ static int check(struct removal *r)
     if (ph_op_flag(op, "with-users")) {
         return check_users(r);
     }
-    return r->users.count > 0 ? refuse_users(r) : PH_OK;
+    return r->users.count > 0 ? refuse_users(r) : check_postmaster(r);
 }
 
 /* ---- The dry run ---- */

@@ -4,6 +4,7 @@
 #include "account/address.h"
 #include "admin/account/journals.h"
 #include "admin/operations/permission.h"
+#include "base/text/spelling.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/policy.h"
 
@@ -41,28 +42,59 @@ static bool depends_on(struct ph_operation *op, struct ph_bytes address, struct 
                      ph_bytes_eq(ph_policy_base_address(address, separator, &op->arena), source);
 }
 
+static bool passes_through(struct ph_operation *op, const struct ph_targets *targets, struct ph_bytes source)
+{
+    const struct ph_passed_address *one = targets->passed;
+    while (one != NULL && !depends_on(op, one->address, source)) {
+        one = one->next;
+    }
+    return one != NULL;
+}
+
+/* The key holds an address, not an id, so the next holder of SOURCE would get the mail. */
+static bool serves_postmaster(struct ph_operation *op, struct ph_bytes source)
+{
+    const struct ph_bytes address = ph_bytes_str(op->admin->postmaster);
+    struct ph_targets targets;
+    return address.len > 0 &&
+           (ph_address_eq(address, source) ||
+            (ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, address, &op->arena,
+                                 &targets, &(struct ph_error){0}) == PH_OK &&
+             passes_through(op, &targets, source)));
+}
+
 /* A user whose last forward is removed keeps the mail. */
 int ph_op_journal_check_mapping(struct ph_operation *op, const struct ph_mapping *mapping)
 {
+    struct ph_accounts *accounts = op->admin->accounts;
     struct survey survey = {*mapping};
     struct ph_bytes source = mapping->source;
-    if (mapping->type == PH_MAPPING_FORWARD || source.len == 0 ||
-        !ph_rules_exist(op->admin->accounts, PH_RULE_SETTING)) {
+    if (mapping->type == PH_MAPPING_FORWARD || source.len == 0) {
         return PH_OK;
     }
     (void)!ph_address_canonical(mapping->source, &op->arena, &source, NULL);
-    if (ph_mapping_list(op->admin->accounts, source, compare_mapping, &survey, NULL) != PH_OK ||
-        !survey.is_found || survey.has_other) {
+    const struct ph_bytes holder = ph_term_holder(ph_user_id(accounts, source), &op->arena);
+    const bool has_route = ph_rule_get(accounts, PH_RULE_ROUTE, holder, PH_BYTES(""), &op->arena).len > 0;
+    const bool is_for_postmaster = serves_postmaster(op, source);
+    if (!(has_route || is_for_postmaster || ph_rules_exist(accounts, PH_RULE_SETTING)) ||
+        ph_mapping_list(accounts, source, compare_mapping, &survey, NULL) != PH_OK || !survey.is_found ||
+        survey.has_other) {
         return PH_OK;
     }
     for (const struct ph_journal *journal = ph_journals_list(op); journal != NULL; journal = journal->next) {
-        for (const struct ph_passed_address *one = journal->targets.passed; one != NULL; one = one->next) {
-            if (depends_on(op, one->address, source)) {
-                return refuse(op, journal, "the address");
-            }
+        if (passes_through(op, &journal->targets, source)) {
+            return refuse(op, journal, "the address");
         }
     }
-    return PH_OK;
+    if (is_for_postmaster) {
+        return ph_fail(
+            op->err, PH_EDENIED,
+            "the address gets the mail for postmaster: add another target, or change smtp.postmaster first");
+    }
+    return has_route
+               ? ph_fail(op->err, PH_EDENIED,
+                         "the route of the address would end with its last target: run `route remove` first")
+               : PH_OK;
 }
 
 /* A mapping for a subaddress takes precedence over its base address, so both count as one. */
