@@ -257,7 +257,7 @@ class RecordProbes:
         if kinds & set(BY_IMAP):
             with imap_of(self, account) as imap:
                 imap.xatom("GETMETADATA", '"" /private/comment')
-                shown += str(imap.response("METADATA")) + "a subscription" * ("Subscribed" in str(imap.lsub()))
+                shown += str(imap.response("METADATA")) + "a subscription" * ("Subscribed" in str(imap.lsub('""', "%")))
                 shown += "a special use" * any(b"Starred" in line and b"\\Archive" in line for line in imap.list()[1] if line)
         return shown, unseen & {"sender"}
 

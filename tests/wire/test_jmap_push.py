@@ -169,6 +169,18 @@ def test_it_does_not_tell_of_the_next_holder(server, service, jmap):
         assert service.next()[0] == "/newcomer" and service.received.empty()
 
 
+def test_it_stays_ended_when_a_leaver_returns_at_once(server, service, jmap):
+    verify(jmap, service, subscribe(jmap, service.url("leaver")))
+    service.next()
+    server.cli("user", "leave", USER, "--force")
+    server.cli("user", "resume", USER)
+    with Jmap(jmap.address, USER, PASSWORD) as returned:
+        verify(returned, service, subscribe(returned, service.url("returned")))
+        for _ in range(3):
+            assert service.next()[0] == "/returned"
+            deliver(server)
+
+
 def test_a_url_that_is_gone(server, service, jmap):
     identifier = subscribe(jmap, service.url("gone"))
     verify(jmap, service, identifier)

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "account/domain_settings.h"
 #include "account/epoch.h"
 #include "base/array.h"
 #include "base/fair_queue.h"
 #include "base/jobs.h"
+#include "base/local.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/periodic.h"
@@ -57,7 +57,6 @@ struct device {
     bool is_over;        /* it goes, and from the store too */
     uint64_t read_us;    /* Unix time when it was read */
     uint64_t epoch;      /* of the account, before the subscription was read */
-    bool was_suspended;
     unsigned failures;
     uint64_t next_us; /* not before */
 };
@@ -184,6 +183,28 @@ static bool send_text(struct device *device, const json_t *message)
     return result == PH_OK;
 }
 
+struct keeping {
+    const struct device *device;
+    bool is_kept;
+};
+
+static int compare(const struct ph_device_entry *entry, void *ctx)
+{
+    struct keeping *keeping = ctx;
+    keeping->is_kept |= ph_bytes_eq(entry->id, ph_bytes_str(keeping->device->id)) &&
+                        ph_bytes_eq(entry->text, ph_bytes_str(keeping->device->text));
+    return 0;
+}
+
+/* Returns PH_ENOTFOUND if the store no longer has the subscription as DEVICE knows it. */
+static int check_kept(const struct device *device)
+{
+    struct keeping keeping = {device, false};
+    PH_TRY(ph_devices_list(device->pusher->jmap->mailboxes, user_of(device), compare, &keeping,
+                           &(struct ph_error){0}));
+    return keeping.is_kept ? PH_OK : PH_ENOTFOUND;
+}
+
 /* Every server that has the store would tell it, so what was told is written down. Where that fails it is told twice. */
 static void send_change(struct device *device, json_t *change)
 {
@@ -194,6 +215,11 @@ static void send_change(struct device *device, json_t *change)
     uint64_t now = ph_jmap_watch_id(device->watch);
     uint64_t told;
     if (ph_device_get_told(mailboxes, user, id, &told, &ignored) == PH_OK && told == now) {
+        return;
+    }
+    if (check_kept(device) == PH_ENOTFOUND) { /* a command has ended it, or another server has renewed it */
+        atomic_store(&device->is_gone, true);
+        ph_jmap_pusher_tell(device->pusher, user, NULL);
         return;
     }
     fit(change);
@@ -412,29 +438,15 @@ static void read_subscriptions(struct ph_jmap_pusher *pusher)
     ph_array_fini(&users.list);
 }
 
-struct keeping {
-    const struct device *device;
-    bool is_kept;
-};
-
-static int compare(const struct ph_device_entry *entry, void *ctx)
-{
-    struct keeping *keeping = ctx;
-    keeping->is_kept |= ph_bytes_eq(entry->id, ph_bytes_str(keeping->device->id)) &&
-                        ph_bytes_eq(entry->text, ph_bytes_str(keeping->device->text));
-    return 0;
-}
-
 /* From the store, unless it was renewed there. */
 static int remove_kept(const struct device *device)
 {
-    struct ph_mailboxes *mailboxes = device->pusher->jmap->mailboxes;
-    struct keeping keeping = {device, false};
-    struct ph_error err = {0};
-    int result = ph_devices_list(mailboxes, user_of(device), compare, &keeping, &err);
-    return result == PH_OK && keeping.is_kept
-               ? ph_device_remove(mailboxes, user_of(device), ph_bytes_str(device->id), &err)
-               : result;
+    const int result = check_kept(device);
+    if (result != PH_OK) {
+        return result == PH_ENOTFOUND ? PH_OK : result;
+    }
+    return ph_device_remove(device->pusher->jmap->mailboxes, user_of(device), ph_bytes_str(device->id),
+                            &(struct ph_error){0});
 }
 
 /* By itself, or because something else is kept by now. */
@@ -497,17 +509,12 @@ static void send_if_due(struct device *device)
     }
 }
 
-/* Reads a subscription again after a suspension or a lockdown, which may have ended it. That of a removed user is dropped. */
+/* Reads a subscription again after a lockdown, which may have ended it. That of a removed user is dropped. */
 static void follow_account(struct device *device)
 {
-    struct ph_accounts *accounts = device->pusher->jmap->accounts;
-    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_account_states *states = ph_accounts_states(device->pusher->jmap->accounts);
     struct ph_id user = user_of(device);
-    const bool is_suspended = ph_user_is_blocked(accounts, user);
-    const bool is_resumed = device->was_suspended && !is_suspended;
-    device->was_suspended |= is_suspended;
-    if (!is_resumed && device->epoch == ph_epoch_of(states, user) &&
-        ph_id_survives(states, user, device->read_us)) {
+    if (device->epoch == ph_epoch_of(states, user) && ph_id_survives(states, user, device->read_us)) {
         return;
     }
     if (ph_id_is_current(states, user)) {
