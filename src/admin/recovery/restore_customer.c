@@ -77,9 +77,10 @@ int ph_restore_check_link(struct ph_restore *r, const char *address, const char 
     }
     PH_TRY(read_tenure(r, domains[0], &now[0]));
     PH_TRY(read_tenure(r, domains[1], &now[1]));
-    /* A customer's domain that the backup lacks may be the new name of one that it has. */
-    const bool is_successor = ph_domain_check(r->backup->accounts, domains[1], NULL) != PH_OK &&
-                              now[1].customer.len > 0 && !ph_bytes_eq(now[1].customer, domains[1]);
+    /* A local domain that the backup lacks may be the new name of one that it has. */
+    const bool is_successor = ph_domain_check(r->backup->accounts, domains[1], NULL) == PH_OK
+                                  ? ph_domain_check(r->backup->accounts, domains[0], NULL) != PH_OK
+                                  : now[1].customer.len > 0 && !ph_bytes_eq(now[1].customer, domains[1]);
     const bool has_left =
         now[0].is_new && !r->is_domain_missing &&
         (is_successor || ph_domains_have_same_customer(r->backup->accounts, domains[0], domains[1]));
