@@ -243,6 +243,9 @@ bool sim_violation(const char *kind, sim_set people, const char *format, ...) PH
 
 /* ---- Checks of the history so far ---- */
 
+/* Like a change of an account, the new UIDVALIDITY of an import takes a moment to reach the other servers. */
+bool sim_may_have_old_validity(const struct sim_event *listing);
+
 void sim_judge_accounts(void);
 void sim_judge_listings(void);
 void sim_judge_service(void);

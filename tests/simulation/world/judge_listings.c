@@ -98,8 +98,7 @@ static bool may_be_another_folder(const struct sim_event *listing)
     return false;
 }
 
-/* Like a change of an account, a new UIDVALIDITY takes a moment to reach the other servers. */
-static bool may_have_old_validity(const struct sim_event *listing)
+bool sim_may_have_old_validity(const struct sim_event *listing)
 {
     const struct sim_event *event;
     for (size_t i = 0; (event = sim_event_at(i)) != NULL && event->start < listing->end; i++) {
@@ -128,7 +127,7 @@ void sim_judge_listings(void)
     for (size_t i = 0; i < sim_history.events.count; i++) {
         const struct sim_event *later = sim_history.events.items[i];
         if (later->kind != SIM_LISTING || later->outcome != SIM_DONE || !sim_is_one(later->people) ||
-            (sim_uses(later, "imap") && may_have_old_validity(later))) {
+            (sim_uses(later, "imap") && sim_may_have_old_validity(later))) {
             continue;
         }
         for (size_t k = listings.count, compared = 0; k > 0 && compared < COMPARED_MAX; k--) {

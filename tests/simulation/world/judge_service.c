@@ -155,6 +155,11 @@ static bool has_cause(const struct sim_event *event, sim_set people)
         may_lack_content(event)) {
         return true;
     }
+    /* A session that has selected the folder with the old value is closed. */
+    if (sim_uses(event, "imap") && event->kind != SIM_LOGIN && strcmp(event->reply, "no reply") == 0 &&
+        sim_may_have_old_validity(event)) {
+        return true;
+    }
     if (sim_starts(event->reply, "-ERR [IN-USE]")) {
         return may_be_locked(event);
     }
