@@ -261,6 +261,10 @@ static int find_in_scripts(struct ph_kind_run *run, json_t *out)
         result = ph_scripts_get(mailboxes, &run->access, run->user, list.items[i].name, run->arena, &text,
                                 run->err);
         if (result != PH_OK || ph_sieve_compile(text, &script, &ignored) != PH_OK) {
+            /* A script with a valid name was deleted after the listing. */
+            const bool is_gone =
+                result == PH_ENOTFOUND && ph_script_name_check(list.items[i].name, NULL) == PH_OK;
+            result = is_gone ? PH_OK : result;
             continue;
         }
         if (run->member.kind->id == PH_RECORD_REDIRECTS) {

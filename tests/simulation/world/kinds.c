@@ -215,7 +215,7 @@ static bool lets_pal_send(const struct trial *trial)
                            sim_sasl_plain(SIM_PAL, pal_secret), trial->event->name)) == 5;
 }
 
-/* TARGET is a right of JMAP. */
+/* TARGET is a right of JMAP that no other kind gives. */
 static bool gives_pal_right(const struct trial *trial)
 {
     const char *basic =
@@ -271,7 +271,7 @@ static const struct kind kinds[] = {
     {"links_made", "links_made", SIM_FAN, ENDS | MAY_LAPSE, .make = invite},
     {"support_grants", "support_grants", SIM_PAL, ENDS | MAY_LAPSE, "support grant @ --to " SIM_PAL " --reason help --for 20h", NULL, admits_support},
     {"identities", "identities", "bcc" OUTSIDE, HELD, .acts = has_identity, .make = set_identity},
-    {"shares", "shares", SIM_PAL, HELD, "mailbox grant @ INBOX " SIM_PAL " lri", NULL, gives_pal_right, "mayAddItems"},
+    {"shares", "shares", SIM_PAL, HELD, "mailbox grant @ INBOX " SIM_PAL " lrik", NULL, gives_pal_right, "mayCreateChild"},
     {"access_to", "access_to", SIM_FAN, MAY_LAPSE, "mailbox grant " SIM_FAN " INBOX @ lr"},
     {"deputy", "deputies", SIM_PAL, HELD, "deputy add @ " SIM_PAL, NULL, gives_pal_right, "maySetSeen"},
     {"deputy/of", "deputy_of", SIM_PAL, HELD, "deputy add " SIM_PAL " @ --read-only"},
@@ -426,6 +426,22 @@ static const char *verb_of(const struct sim_inspection *one, size_t index)
     return one->acts[index] ? "acts" : one->shows[index] ? "shows" : "is absent";
 }
 
+/* A command that a removal overtakes is refused at its end. Until the removal, that person has its effects, but nobody else does. */
+static sim_set values_of(const char *key, const struct sim_event *inspection)
+{
+    sim_set values = sim_values(SIM_SETTING, key, inspection->people, inspection);
+    for (size_t i = 0; i < sim_history.effects.count; i++) {
+        const struct sim_effect *effect = &sim_history.effects.items[i];
+        const struct sim_event *event = effect->event;
+        if (event->outcome == SIM_REFUSED && event->people == inspection->people &&
+            event->start <= inspection->end && inspection->start <= event->end &&
+            strcmp(effect->key, key) == 0 && strstr(event->reply, "was removed during the command") != NULL) {
+            values |= effect->value;
+        }
+    }
+    return values;
+}
+
 static void judge_kind(const struct sim_inspection *one, size_t index)
 {
     const struct kind *kind = &kinds[index];
@@ -434,8 +450,8 @@ static void judge_kind(const struct sim_inspection *one, size_t index)
     const sim_set person = event->people;
     /* `user show` may list what is held, so that it can be reviewed. */
     const bool may_show = (kind->traits & HELD) != 0 && (kind->acts != NULL || kind->target != NULL);
-    const sim_set made = sim_values(SIM_SETTING, key_of("made", kind), person, event);
-    const sim_set live = sim_values(SIM_SETTING, key_of("live", kind), person, event);
+    const sim_set made = values_of(key_of("made", kind), event);
+    const sim_set live = values_of(key_of("live", kind), event);
     const char *text =
         sim_printf("`%s` on %c: %s %s", event->text, 'a' + event->server, kind->name, verb_of(one, index));
     sim_show(SIM_SHOW_STEPS, "%s%s", text, one->acts[index] && one->shows[index] ? " and shows" : "");
