@@ -316,15 +316,13 @@ def test_a_restored_script_does_not_reach_the_next_holder_of_an_address(site, is
     assert site.receive(AMY, "private") == 250 and site.json("message", "list", AL) == []
 
 
-def test_a_restore_does_not_link_a_renamed_domain_to_the_customer_that_it_has_left(site):
-    run_all(site, f"""
-        alias add {SAM} {AL} --type forward
-        backup {site.backups}/all
-        domain rename shop.test new.test
-        domain set new.test --customer none --force --same-owner
-    """)
+@pytest.mark.parametrize("changes", [
+    "domain rename shop.test new.test\ndomain set new.test --customer none --force --same-owner",
+    "domain set acme.test --customer none --force --same-owner\ndomain rename acme.test new.test"], ids=["source", "target"])
+def test_a_restore_does_not_link_a_renamed_domain_to_the_customer_that_it_has_left(site, changes):
+    run_all(site, f"alias add {SAM} {AL} --type forward\nbackup {site.backups}/all\n{changes}")
     site.run("restore", site.backups / "all", "--domain", "shop.test")
-    assert AL not in site.run("alias", "list")
+    assert "forward" not in site.run("alias", "list")
 
 
 def test_a_restored_script_does_not_reach_a_domain_that_has_left(site):

@@ -77,6 +77,12 @@ int ph_restore_check_link(struct ph_restore *r, const char *address, const char 
     }
     PH_TRY(read_tenure(r, domains[0], &now[0]));
     PH_TRY(read_tenure(r, domains[1], &now[1]));
+    /* The other domain may have changed hands under its old name. */
+    const char *old_name = NULL;
+    struct tenure old = {0};
+    PH_TRY(
+        ph_restore_find_rename(r, ph_arena_strdup(&r->arena, domains[1]), &old_name, &(const char *){NULL}));
+    PH_TRY(old_name != NULL ? read_tenure(r, ph_bytes_str(old_name), &old) : PH_OK);
     /* A local domain that the backup lacks may be the new name of one that it has. */
     const bool is_successor = ph_domain_check(r->backup->accounts, domains[1], NULL) == PH_OK
                                   ? ph_domain_check(r->backup->accounts, domains[0], NULL) != PH_OK
@@ -84,7 +90,7 @@ int ph_restore_check_link(struct ph_restore *r, const char *address, const char 
     const bool has_left =
         now[0].is_new && !r->is_domain_missing &&
         (is_successor || ph_domains_have_same_customer(r->backup->accounts, domains[0], domains[1]));
-    if ((has_left || now[1].is_new) && !ph_bytes_eq(now[0].customer, now[1].customer)) {
+    if ((has_left || now[1].is_new || old.is_new) && !ph_bytes_eq(now[0].customer, now[1].customer)) {
         *out_reason = ph_arena_printf(
             &r->arena, "%s and %s have different customers, and one of them has changed hands since",
             ph_arena_strdup(&r->arena, domains[0]), ph_arena_strdup(&r->arena, domains[1]));
