@@ -118,8 +118,9 @@ struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph
     for (const struct row *row = rows_of(states, user, arena); row != NULL; row = row->next) {
         struct ph_support_grant *grant = ph_arena_alloc(arena, sizeof *grant);
         *grant = (struct ph_support_grant){row->user, row->administrator, row->until_ms, row->reason};
+        struct ph_role role;
         if (has_ended(states, row) || !ph_id_is_current(states, row->user) ||
-            !ph_id_is_current(states, row->administrator)) {
+            !ph_role_get(accounts, row->administrator, arena, &role)) {
             continue;
         }
         struct ph_support_grant **place = &first;

@@ -233,6 +233,19 @@ def test_the_epoch_alone_ends_all_access(stack, tmp_path):
                                                        "OIDC provider"}
 
 
+def test_a_support_grant_ends_with_the_lockdown_of_its_administrator(stack):
+    site = Site(stack)
+    site.add(ANN, BOB)
+    site.run("admin", "add", BOB, "--role", "administrator")
+    support_login.grant(site.server, ANN, BOB)
+    assert len(site.json("support", "list")) == 1
+    lock_down_without_the_sweep(site, BOB)
+    assert site.json("support", "list") == site.json("user", "show", ANN)["support_grants"] == []
+    site.run("admin", "add", BOB, "--role", "administrator")
+    assert site.json("support", "list") == []
+    assert support_login.login(site.server, ANN, BOB) == DENIED
+
+
 def test_an_ended_credential_is_not_listed_and_its_name_is_free(stack):
     site = Site(stack)
     site.add(ANN, BOB)

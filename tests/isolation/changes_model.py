@@ -260,13 +260,14 @@ class Model:
     def possible(self, address, extra=lambda edge: False, ignores_bans=False):
         """Returns the users and outside addresses that may get the mail for ADDRESS. The EXTRA edges count although they have ended."""
         edges = [one for one in self.edges if extra(one) or not (one.ended or one.held_by or self.is_stale(one))]
-        found, seen, pending = set(), set(), [address]
+        found, seen, pending = set(), set(), [(address, False)]
         while pending:
-            if (name := pending.pop()) in seen:
+            name, is_copy = hop = pending.pop()
+            if hop in seen:
                 continue
-            seen.add(name)
-            if any(one.is_sure for one in self.find("poster", source=name)):
-                pending += [one.target for one in edges if one.kind == "journal" and one.source in (ALL, domain_of(name))]
+            seen.add(hop)
+            if not is_copy and any(one.is_sure for one in self.find("poster", source=name)):  # posters do not restrict a journal copy
+                pending += [(one.target, True) for one in edges if one.kind == "journal" and one.source in (ALL, domain_of(name))]
                 continue
             account = self.user(name)
             if not self.peers(name) or (account and account.state != "closed"):
@@ -275,9 +276,9 @@ class Model:
             is_confined = not ignores_bans and (is_banned or self.is_suspended(name))
             for edge in edges:
                 if edge.kind == "journal" and edge.source in (ALL, domain_of(name)) and edge.target != "none":
-                    pending.append(edge.target)
+                    pending.append((edge.target, True))
                 elif edge.source == name and edge.kind in (("forward", "redirect") if account else MAPPINGS):
-                    pending += [edge.target] if self.is_inside(name, edge.target) or not is_confined else []
+                    pending += [(edge.target, is_copy)] if self.is_inside(name, edge.target) or not is_confined else []
         return found
 
     def required(self, name, seen=()):
@@ -510,7 +511,10 @@ class Model:
             for account in self.users(name):
                 if account.rights:
                     account.rights.named -= former
+            new_names = {new for _, new, _ in self.renames}
+            is_renamed_twice = any(new == name and old in new_names for old, new, _ in self.renames)
             for rights in self.all_rights():
+                rights.is_sure &= not (is_renamed_twice and name in rights.named)  # they may have passed from the first name to the last
                 rights.named.discard(name)
         self.end([one for one in links if one.kind != "redirect"], "customer")
         self.doubt([one for one in links if not one.ended and one.kind not in (*MAPPINGS, "forward")])

@@ -63,6 +63,7 @@ class Steps(RecordSteps):
         self.seed, self.marking, self.is_present = seed, random.Random(seed), site.server.binary == BINARY
         self.recent = []  # the users and domains of the latest steps
         self.backups, self.dumps, self.quarantined, self.held, self.moves = [], [], [], [], []
+        self.orphaned = set()  # the quarantined messages whose alias or group may have ended: a later one of that name is another
         self.has_scheduled, self.latest = False, None
         preferred = self.random.sample(list(THEMES), 2)
         themes, self.sequels = (merged(THEMES, LATER_STEPS), merged(SEQUELS, LATER_SEQUELS)) if self.is_present else (THEMES, SEQUELS)
@@ -87,6 +88,8 @@ class Steps(RecordSteps):
             with contextlib.suppress(NoChoice):
                 getattr(self, name)()
                 self.model.settle()
+                self.orphaned |= {key for key, _, address, account, *_ in self.quarantined
+                                  if not account and not any(one.is_sure for one in self.model.find(*MAPPINGS, source=address))}
                 self.admit_new_owners()
                 self.latest = name
                 return
@@ -433,7 +436,7 @@ class Steps(RecordSteps):
         for holder in sorted(holders - allowed - ({address} if not model.peers(address) else set())):
             kind = "queue-tenure" if not is_same_tenure and not account and holder in model.possible(address) else "queue"
             self.report(kind, holder, f"{holder} gets {tag}, which was queued for {address}")
-        for holder in sorted(model.required(names[0]) - holders if names and (account or not earlier) else []):
+        for holder in sorted(model.required(names[0]) - holders if names and (account or not (earlier or key in self.orphaned)) else []):
             self.report("queue-lost", holder, f"{holder} does not get {tag}, which was queued for {address}")
 
     def hold(self):
