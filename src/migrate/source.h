@@ -83,7 +83,11 @@ struct ph_source_message {
     bool is_numbered;         /* its key counts the equal messages before it */
     bool has_former_key;
     uint8_t former_key[PH_IMPORT_KEY_BYTES]; /* a second key that its import record may have */
-    bool is_from_gmail;                      /* over IMAP, or by Takeout */
+    struct ph_uuid first_id; /* its origin (store/account/arrivals.h); all zeros: it is from outside */
+    /* A copy in the vault, which leaves it when this one is added; all zeros: none. */
+    struct ph_uuid vault_mailbox_id;
+    struct ph_uuid vault_message_id;
+    bool is_from_gmail; /* over IMAP, or by Takeout */
 };
 
 struct ph_source;

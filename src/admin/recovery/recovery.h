@@ -11,12 +11,29 @@
 #include "admin/account/account_inventory.h"
 #include "migrate/store/migration.h"
 
+/* What a recovery takes from the old store. Lockdowns and the audit log are always taken. The rest is only reported. */
+enum ph_recovery_scope {
+    PH_RECOVER_ALL,
+    PH_RECOVER_MAIL, /* with the vault, the queue, and the users and domains that the mail needs */
+    PH_RECOVER_NOTHING,
+};
+
+/* Something that the old store changed after the baseline. */
+struct ph_recovery_change {
+    const char *kind; /* such as "forward" */
+    const char *name; /* may be empty */
+    const char *text; /* such as "removed" */
+    bool is_kept;     /* the live store has it now, or would after a run that is not dry */
+    const char *why;  /* it is not kept although the scope has it; may be NULL */
+};
+
 struct ph_recovery {
     const struct ph_admin *old; /* open in this process */
     struct ph_admin_peer old_peer;
     struct ph_admin_peer live;
     bool lacks_settings; /* OLD has lost rows of accounts or settings to damage */
-    bool is_dry;         /* the callbacks report what would be done */
+    enum ph_recovery_scope scope;
+    bool is_dry; /* the callbacks report what would be done */
     /* Both or neither: the old account USER is the live account INTO. The live store remembers that. */
     const char *user;
     const char *into;

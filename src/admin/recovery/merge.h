@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Adds the mail of an account in another store to the live one: what migrate/merge/tally.h finds missing there. It serves every
+ * restore and `mirror recover`. The live store can belong to a running server.
+ *
+ * An added message has a new id and a new UID, and keeps its origin. It goes to the mailbox with the id of its own, whatever that is
+ * called now. A run can be repeated, also after an interruption. Threads: one. Blocking; it reads only messages that no origin pairs.
+ */
+#ifndef PH_ADMIN_RECOVERY_MERGE_H
+#define PH_ADMIN_RECOVERY_MERGE_H
+
+#include "admin/account/account_inventory.h"
+
+struct ph_merge_counts {
+    uint64_t found;    /* readable in the source */
+    uint64_t restored; /* in a dry run: missing */
+    uint64_t present;  /* still in the same mailbox */
+    uint64_t moved;    /* in another mailbox */
+    uint64_t failed;
+};
+
+struct ph_merge {
+    const struct ph_admin *source; /* open in this process */
+    struct ph_admin_peer source_peer;
+    struct ph_admin_peer live;
+    struct ph_id account; /* in the source */
+    const char *user;     /* the address in the live store */
+    const char *mailbox;  /* only this one; NULL: all */
+    bool is_dry;
+    bool is_user_missing; /* in a dry run: the live store has no such user */
+    const char *spool_directory;
+    /* NULL: the source is older, and mail that was deleted since returns, and leaves the vault. Otherwise the source is newer, and these
+     * are the sorted keys of the messages that the live store has had (migrate/store/baseline.h). None of them returns, and the
+     * source's vault is merged into the live one. */
+    const struct ph_buf *baseline;
+    struct ph_buf *keys; /* gets the keys of the messages that the live store has now; may be NULL */
+    void *ctx;
+    void (*mailbox_done)(void *ctx, const char *user, const char *name, const struct ph_merge_counts *counts);
+    void (*problem)(void *ctx, const char *where, const char *text);
+};
+
+/* PH_ENOTFOUND: the user or the mailbox. */
+int ph_merge_account(const struct ph_merge *merge, struct ph_error *err) PH_MUST_USE;
+/* The same for each account of the source whose id is current in LIVE, which is open in this process. MERGE names no account. */
+int ph_merge_site(const struct ph_merge *merge, const struct ph_admin *live,
+                  struct ph_error *err) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The messages of one account, as the tally needs them (tally.h). Reading it opens no message. admin/account/account_inventory.h gets
+ * the same from a store that a server has open. Threads: one. Blocking: the store.
+ */
+#ifndef PH_MIGRATE_MERGE_INVENTORY_H
+#define PH_MIGRATE_MERGE_INVENTORY_H
+
+#include "base/array.h"
+#include "mailbox/mailbox.h"
+#include "migrate/merge/tally.h"
+
+struct ph_inventory_mailbox {
+    struct ph_uuid id;
+    const char *name; /* as stored; in the vault, that of the mailbox from which its messages were deleted */
+    uint32_t uid_validity;
+    bool is_vault;
+};
+
+struct ph_inventory {
+    PH_ARRAY(struct ph_inventory_mailbox) mailboxes;
+    PH_ARRAY(struct ph_copy) copies;  /* by mailbox and UID; each has an origin */
+    PH_ARRAY(struct ph_copy) deleted; /* the same for the vault */
+    PH_ARRAY(struct ph_copy) gone;    /* arrivals that are in neither, with PH_NO_MAILBOX */
+    struct ph_arena arena;
+};
+
+void ph_inventory_init(struct ph_inventory *inventory);
+void ph_inventory_fini(struct ph_inventory *inventory);
+
+int ph_inventory_read(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph_inventory *inventory,
+                      struct ph_error *err) PH_MUST_USE;
+/* Reads the content of those of COPIES that are unpaired and have no digest, and sets it. With STORES, it also writes their arrivals,
+ * so that no message is read twice. A damaged message gets no digest. */
+int ph_inventory_add_digests(struct ph_mailboxes *mailboxes, struct ph_id user,
+                             const struct ph_inventory *inventory, struct ph_copy *copies, size_t count,
+                             bool stores, struct ph_error *err) PH_MUST_USE;
+
+#endif
