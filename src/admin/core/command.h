@@ -136,9 +136,11 @@
     X(WITH_USERS, "--with-users", 0, NULL, "also delete the domain's users and their mail")                   \
     X(INTO, "--into", 0, "NAME", "restore into this account")                                                 \
     X(KEEP_REVOCATIONS, "--keep-revocations", 0, NULL,                                                        \
-      "keep the replaced store's revocations, passwords and holds (default)")                                 \
-    X(NO_KEEP_REVOCATIONS, "--no-keep-revocations", 0, NULL, "only list the access that comes back")          \
-    X(KEEP_NEWER_MAIL, "--keep-newer-mail", 0, NULL, "add the replaced store's newer mail and users")         \
+      "keep the newer settings, as by default; fail if they are unknown")                                     \
+    X(NO_KEEP_REVOCATIONS, "--no-keep-revocations", 0, NULL, "go back to the settings of the backup")         \
+    X(KEEP_NEWER_MAIL, "--keep-newer-mail", 0, NULL,                                                          \
+      "keep the newer mail, as by default; fail if it is unknown")                                            \
+    X(ROLLBACK, "--rollback", 0, NULL, "go back in time: list and drop what is newer than the backup")        \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
       "add users who have no password; they receive mail but cannot log in yet")                              \
     X(WITH_PASSWORDS, "--with-passwords", 0, NULL, "also write the password hashes")                          \
