@@ -94,8 +94,9 @@ int ph_recovery_lost_access(struct ph_recovery_run *run)
     }
     for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at)) {
         const json_t *entry = json_object_iter_value(at);
-        run->recovery->change(run->recovery->ctx, ph_json_text(entry, "kind"), ph_json_text(entry, "name"),
-                              ph_json_text(entry, "text"));
+        ph_recovery_report(run, &(struct ph_recovery_change){ph_json_text(entry, "kind"),
+                                                             ph_json_text(entry, "name"),
+                                                             ph_json_text(entry, "text")});
     }
     json_decref(found);
     ph_array_fini(&old.list);

@@ -18,6 +18,7 @@ struct ph_recovery_run {
     struct ph_id chosen;              /* of recovery->user, in the old store */
     const char *restore; /* identifies the restore that replaced the old store; NULL after a promotion */
     json_t *added;       /* the ids of the users that this run has added, or would, as a set */
+    json_t *reported;    /* the changes, as a set */
     struct ph_arena *arena;
     struct ph_error *err;
 };
@@ -30,6 +31,8 @@ int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct
                     struct ph_buf *out, json_t **out_answer) PH_MUST_USE;
 /* Returns RESULT, unless it is damage. That is reported as a problem of WHERE, so that the run continues. */
 int ph_recovery_skip_damage(struct ph_recovery_run *run, int result, const char *where) PH_MUST_USE;
+/* Passes CHANGE to the callback, unless the run has done so. */
+void ph_recovery_report(struct ph_recovery_run *run, const struct ph_recovery_change *change);
 /* Moves the recovered keys to the baseline of the live store. */
 int ph_recovery_note(struct ph_recovery_run *run) PH_MUST_USE;
 

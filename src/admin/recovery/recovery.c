@@ -45,6 +45,17 @@ int ph_recovery_note(struct ph_recovery_run *run)
     return result;
 }
 
+void ph_recovery_report(struct ph_recovery_run *run, const struct ph_recovery_change *change)
+{
+    const char *line =
+        ph_arena_printf(run->arena, "%s\n%s\n%s\n%d%s", change->kind, change->name, change->text,
+                        change->is_kept, change->hold_id == NULL ? "" : change->hold_id);
+    if (json_object_get(run->reported, line) == NULL) {
+        json_object_set_new_nocheck(run->reported, line, json_true());
+        run->recovery->change(run->recovery->ctx, change);
+    }
+}
+
 int ph_recovery_skip_damage(struct ph_recovery_run *run, int result, const char *where)
 {
     if (result != PH_ECORRUPT) {
@@ -135,6 +146,7 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
                                   .recovered = PH_BUF(SIZE_MAX),
                                   .states = ph_accounts_states(recovery->old->accounts),
                                   .added = json_object(),
+                                  .reported = json_object(),
                                   .arena = &arena,
                                   .err = err};
     int result = begin(&run);
@@ -148,6 +160,7 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
     result = result == PH_OK ? list_changes(&run) : result;
     report_damage(recovery);
     json_decref(run.added);
+    json_decref(run.reported);
     ph_buf_fini(&run.baseline);
     ph_buf_fini(&run.recovered);
     ph_arena_fini(&arena);

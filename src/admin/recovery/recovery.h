@@ -25,6 +25,11 @@ struct ph_recovery_change {
     const char *text; /* such as "removed" */
     bool is_kept;     /* the live store has it now, or would after a run that is not dry */
     const char *why;  /* it is not kept although the scope has it; may be NULL */
+    bool
+        is_access; /* without it, the live store gives access that the old one has ended, or lacks a legal hold */
+    /* Of a legal hold that was placed; otherwise NULL. */
+    const char *hold_id;
+    const char *hold_reason;
 };
 
 struct ph_recovery {
@@ -44,8 +49,7 @@ struct ph_recovery {
     void (*user_added)(void *ctx, const char *user, bool is_in_directory);
     void (*mailbox_done)(void *ctx, const char *user, const char *mailbox, uint64_t messages);
     void (*queued)(void *ctx, const char *id);
-    /* A change of the former primary that is not recovered. It may be reported several times, and NAME may be empty. */
-    void (*change)(void *ctx, const char *kind, const char *name, const char *text);
+    void (*change)(void *ctx, const struct ph_recovery_change *change); /* once for each in a run */
     void (*problem)(void *ctx, const char *where, const char *text);
 };
 

@@ -20,8 +20,7 @@ static const char *text_of(const struct ph_recovery_run *run, struct ph_bytes by
 
 static void report(void *ctx, const char *kind, const char *name, const char *text)
 {
-    const struct ph_recovery *recovery = ((const struct describing *)ctx)->run->recovery;
-    recovery->change(recovery->ctx, kind, name, text);
+    ph_recovery_report(((const struct describing *)ctx)->run, &(struct ph_recovery_change){kind, name, text});
 }
 
 static const char *verb_of(const struct ph_flat_row *old, const struct ph_flat_row *live)

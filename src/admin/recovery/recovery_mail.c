@@ -187,8 +187,9 @@ static void report_stranded(struct account *a, const struct ph_recovery_account 
     }
     const char *amount = ph_arena_printf(&a->arena, "%zu message%s", count, count == 1 ? "" : "s");
     if (found->is_removed) {
-        recovery->change(recovery->ctx, "mail of", found->old_name,
-                         ph_arena_printf(&a->arena, "%s: %s", amount, advice));
+        ph_recovery_report(
+            a->run, &(struct ph_recovery_change){"mail of", found->old_name,
+                                                 ph_arena_printf(&a->arena, "%s: %s", amount, advice)});
     } else {
         recovery->problem(recovery->ctx, found->old_name,
                           ph_arena_printf(&a->arena, "%s not recovered: %s", amount, advice));

@@ -192,7 +192,8 @@ static int report_finished(struct ph_recovery_run *run, const struct ph_queued_i
         if (is_known(&run->baseline, PH_BASELINE_QUEUED_COPY, &id) &&
             !is_known(&remaining, PH_BASELINE_QUEUED, &id)) {
             ph_uuid_format(&id, text);
-            run->recovery->change(run->recovery->ctx, "queued message", text, "sent, bounced or deleted");
+            ph_recovery_report(
+                run, &(struct ph_recovery_change){"queued message", text, "sent, bounced or deleted"});
         }
     }
     return PH_OK;

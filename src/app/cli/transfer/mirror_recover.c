@@ -60,8 +60,9 @@ static void on_queued(void *ctx, const char *id)
     print_line(run, &line);
 }
 
-static void on_change(void *ctx, const char *kind, const char *name, const char *text)
+static void on_change(void *ctx, const struct ph_recovery_change *change)
 {
+    const char *kind = change->kind, *name = change->name, *text = change->text;
     const struct ph_cli_recovery *run = ctx;
     struct ph_buf line = PH_BUF(SIZE_MAX);
     ph_buf_printf(&line, "not recovered: %s%s%s: %s", kind, name[0] == '\0' ? "" : " ", name, text);
