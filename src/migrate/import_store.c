@@ -7,14 +7,19 @@
 #include "base/local.h"
 #include "base/mem.h"
 #include "db/ahead.h"
+#include "mailbox/hidden.h"
 #include "mailbox/maildrop/unique_uidl.h"
+#include "mailbox/message/copy.h"
 #include "mailbox/message/properties.h"
+#include "mailbox/message/removal.h"
+#include "mailbox/message/vault.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/user/quota.h"
 #include "migrate/import_flags.h"
 #include "migrate/import_match.h"
 #include "migrate/import_present.h"
 #include "migrate/import_sweep.h"
+#include "migrate/merge/digest.h"
 #include "mime/header.h"
 #include "store/message/id.h"
 #include "store/message/pop3_metadata.h"
@@ -193,6 +198,18 @@ static int choose_uid(struct ph_import_batch *p, struct ph_import_item *item, ui
     return result;
 }
 
+static int add_arrival(struct ph_import_batch *p, const struct ph_import_item *item, struct ph_plan *plan,
+                       struct ph_error *err)
+{
+    struct ph_content_hash hash;
+    PH_TRY(ph_content_hash_spool(p->batch, item->offset, item->record.octets, &hash, err));
+    const struct ph_uuid first = ph_import_first_id(item->record.first_id, item->record.kept.uidl);
+    const struct ph_arrival arrival = {item->message_id, ph_uuid_is_time(&first) ? first : item->message_id,
+                                       hash.digest};
+    ph_store_arrival_put(plan, ph_hidden_account(p->into->user), &arrival);
+    return PH_OK;
+}
+
 static int add(struct ph_import_batch *p, struct ph_import_item *item, struct ph_plan *plan,
                struct ph_error *err)
 {
@@ -206,6 +223,8 @@ static int add(struct ph_import_batch *p, struct ph_import_item *item, struct ph
         .total_bytes = item->record.octets,
         .internal_date_ms = item->record.internal_date_ms,
         .quota = PH_QUOTA_PASS, /* who moves in brings what he has */
+        .has_sender =
+            ph_hidden_is(p->into->user), /* as for a delivery, the history does not show the vault */
         .origin = &origin,
     };
     int result = choose_uid(p, item, &origin.uid, err);
@@ -245,6 +264,7 @@ static int add(struct ph_import_batch *p, struct ph_import_item *item, struct ph
     message.message_id =
         item->is_begun ? item->before.message_id : ph_uuid_gen_next(ph_mailboxes_ids(p->store->mailboxes));
     item->message_id = message.message_id;
+    PH_TRY(add_arrival(p, item, plan, err));
     /* Retention counts its grace period from the id, or from the save date if the id is in the future. */
     if (ph_is_future((int64_t)(ph_uuid_unix_us(&message.message_id) / 1000),
                      ph_real_ms(ph_mailboxes_ids(p->store->mailboxes)->clock))) {
@@ -364,6 +384,44 @@ static int put_all(struct ph_import_batch *p, struct ph_error *err)
 }
 
 /* ---- Afterwards ---- */
+
+struct leaving {
+    struct ph_import_batch *p;
+    struct ph_error *err;
+};
+
+/* Takes the copies of the added messages out of VAULT. Under a legal hold, they stay and are marked. */
+static int leave_mailbox(const struct ph_mailbox *vault, void *ctx)
+{
+    const struct leaving *leaving = ctx;
+    const struct ph_import_batch *p = leaving->p;
+    struct ph_uuid *ids = ph_arena_alloc(p->arena, p->count * sizeof *ids);
+    size_t count = 0;
+    for (unsigned i = 0; i < p->count; i++) {
+        if (p->items[i].outcome.fate == PH_IMPORT_NEW &&
+            ph_uuid_eq(&p->items[i].record.vault_mailbox_id, &vault->id)) {
+            ids[count++] = p->items[i].record.vault_message_id;
+        }
+    }
+    bool is_held = false;
+    PH_TRY(count == 0 ? PH_OK : ph_removal_find_hold(p->store->mailboxes, vault, &is_held, leaving->err));
+    return is_held
+               ? ph_message_set_flags(p->store->mailboxes, &administrator, vault, ids, count, PH_FLAGS_ADD,
+                                      PH_VAULT_RESTORED, PH_BYTES(""), &(size_t){0}, leaving->err)
+               : ph_vault_expunge(vault, ids, count, p->store->mailboxes, leaving->err);
+}
+
+static int leave_vault(struct ph_import_batch *p, struct ph_error *err)
+{
+    for (unsigned i = 0; !ph_hidden_is(p->into->user) && i < p->count; i++) {
+        if (ph_uuid_is_time(&p->items[i].record.vault_message_id)) {
+            return ph_mailbox_list(p->store->mailboxes, &administrator,
+                                   ph_hidden_user(p->into->user, PH_HIDDEN_VAULT, p->arena), leave_mailbox,
+                                   &(struct leaving){p, err}, err);
+        }
+    }
+    return PH_OK;
+}
 
 /* Of those that were there before this batch. */
 static int take_flags(struct ph_import_batch *p, struct ph_error *err)
@@ -488,6 +546,7 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     }
     if (result == PH_OK && !into->is_dry && !into->only_looks) {
         result = put_all(&p, err);
+        result = result == PH_OK ? leave_vault(&p, err) : result;
         result = result == PH_OK ? finish_all(&p, err) : result;
     }
     for (unsigned i = 0; result == PH_OK && i < p.count; i++) {

@@ -20,7 +20,8 @@ struct ph_import_store {
 };
 
 struct ph_import_into {
-    struct ph_id user;
+    struct ph_id
+        user; /* or the owner of their vault (mailbox/hidden.h); a save date is then the time of the deletion */
     struct ph_bytes mailbox;
     uint32_t uid_validity;  /* of the source; 0: none */
     int64_t origin;         /* store/mailbox/import_state.h */

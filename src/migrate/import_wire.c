@@ -13,6 +13,23 @@ static void put_hex(struct ph_buf *out, const uint8_t *octets, size_t len)
     }
 }
 
+struct ph_uuid ph_import_first_id(struct ph_uuid first_id, struct ph_bytes uidl)
+{
+    struct ph_uuid id;
+    return !ph_uuid_is_time(&first_id) && ph_uuid_parse(uidl, &id) == PH_OK && ph_uuid_is_time(&id)
+               ? id
+               : first_id;
+}
+
+static void put_id(struct ph_buf *out, const char *mark, const struct ph_uuid *id)
+{
+    if (!ph_uuid_eq(id, &(struct ph_uuid){0})) {
+        ph_buf_str(out, mark);
+        put_hex(out, id->b, sizeof id->b);
+        ph_buf_byte(out, ' ');
+    }
+}
+
 void ph_import_record_put(struct ph_buf *out, const struct ph_source_message *message, uint64_t octets)
 {
     if (message->has_former_key) {
@@ -20,6 +37,9 @@ void ph_import_record_put(struct ph_buf *out, const struct ph_source_message *me
         put_hex(out, message->former_key, sizeof message->former_key);
         ph_buf_byte(out, ' ');
     }
+    put_id(out, "< ", &message->first_id);
+    put_id(out, "! ", &message->vault_mailbox_id);
+    put_id(out, "# ", &message->vault_message_id);
     put_hex(out, message->key, sizeof message->key);
     ph_buf_byte(out, ' ');
     put_hex(out, message->digest, sizeof message->digest);
@@ -47,6 +67,16 @@ static bool take_hex(struct ph_bytes *rest, uint8_t *out, size_t len)
         out[i / 2] = (uint8_t)(i % 2 == 0 ? value << 4 : out[i / 2] | value);
     }
     return is_hex;
+}
+
+/* Takes the value after MARK, if REST begins with that. */
+static bool take_optional(struct ph_bytes *rest, const char *mark, uint8_t *out, size_t len)
+{
+    if (!ph_bytes_starts(*rest, ph_bytes_str(mark))) {
+        return true;
+    }
+    *rest = ph_bytes_from(*rest, strlen(mark));
+    return take_hex(rest, out, len);
 }
 
 static bool take_number(struct ph_bytes *rest, uint64_t max, uint64_t *out_number)
@@ -95,9 +125,11 @@ int ph_import_record_parse(struct ph_bytes line, struct ph_import_record *out, s
     enum { ALL_FLAGS = 63 };
     uint64_t flags = 0;
     *out = (struct ph_import_record){.has_former_key = ph_bytes_starts(line, PH_BYTES("~ "))};
-    line = ph_bytes_from(line, out->has_former_key ? 2 : 0);
     bool is_right =
-        (!out->has_former_key || take_hex(&line, out->former_key, sizeof out->former_key)) &&
+        take_optional(&line, "~ ", out->former_key, sizeof out->former_key) &&
+        take_optional(&line, "< ", out->first_id.b, PH_UUID_BYTES) &&
+        take_optional(&line, "! ", out->vault_mailbox_id.b, PH_UUID_BYTES) &&
+        take_optional(&line, "# ", out->vault_message_id.b, PH_UUID_BYTES) &&
         take_hex(&line, out->key, sizeof out->key) && take_hex(&line, out->digest, sizeof out->digest) &&
         take_number(&line, INT64_MAX, &out->octets) && take_number(&line, UINT32_MAX, &out->uid) &&
         take_date(&line, &out->internal_date_ms) && take_date(&line, &out->save_date_ms) &&

@@ -69,6 +69,9 @@ static void test_what_is_written_is_read(void **state)
     struct ph_source_message message = {
         .key = {1, 2, 255},
         .digest = {9},
+        .first_id = {{3}},
+        .vault_mailbox_id = {{4}},
+        .vault_message_id = {{5}},
         .kept = {.flags = 5, .keywords = PH_BYTES("a b"), .uidl = PH_BYTES("x=y")},
         .uid = 4294967295,
         .internal_date_ms = 1,
@@ -81,6 +84,9 @@ static void test_what_is_written_is_read(void **state)
                      PH_OK);
     assert_memory_equal(record.key, message.key, sizeof record.key);
     assert_memory_equal(record.digest, message.digest, sizeof record.digest);
+    assert_true(ph_uuid_eq(&record.first_id, &message.first_id));
+    assert_true(ph_uuid_eq(&record.vault_mailbox_id, &message.vault_mailbox_id));
+    assert_true(ph_uuid_eq(&record.vault_message_id, &message.vault_message_id));
     assert_int_equal(record.octets, 77);
     assert_int_equal(record.uid, message.uid);
     assert_true(ph_bytes_eq(record.kept.keywords, message.kept.keywords));

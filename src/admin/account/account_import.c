@@ -68,6 +68,9 @@ static int begin(void *ctx, const struct ph_import_folder *folder, struct ph_imp
     if (import->is_after_export) {
         json_object_set_new(arguments, "after_export", json_true());
     }
+    if (import->is_vault) {
+        json_object_set_new(arguments, "vault", json_true());
+    }
     if (import->restores) {
         json_object_set_new(arguments, "restores", json_true());
     }
@@ -142,6 +145,9 @@ static int send_batch(const struct ph_account_import *import, const char *operat
         json_object_set_new(arguments, "after_export", json_true());
     } else {
         add_renamed(arguments, folder);
+    }
+    if (import->is_vault) {
+        json_object_set_new(arguments, "vault", json_true());
     }
     struct ph_import_candidates *candidates = folder->candidates;
     const size_t offered = candidates == NULL ? 0 : candidates->offered.count;

@@ -15,6 +15,7 @@ struct ph_account_import {
     bool wants_verify;
     bool adds_copies; /* see struct ph_import_into */
     bool restores;    /* see PH_ADOPT_RESTORE */
+    bool is_vault;    /* begin and put go to the mailbox of that name in the vault */
     /* See PH_ADOPT_AFTER_EXPORT. */
     bool is_after_export;
     ph_admin_ask_function *ask;

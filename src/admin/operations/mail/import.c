@@ -41,6 +41,7 @@
 #include "auth/password/user_import.h"
 #include "auth/password/user_password.h"
 #include "base/local.h"
+#include "mailbox/hidden.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/adopt.h"
@@ -75,6 +76,10 @@ static int read_into(struct ph_operation *op, struct ph_import_into *into)
     int64_t uid_validity = number_or(op, "uid_validity", 0);
     if (result == PH_OK && (uid_validity < 0 || uid_validity > UINT32_MAX)) {
         result = ph_fail(op->err, PH_EINVALID, "UIDVALIDITY must be a 32-bit number");
+    }
+    if (result == PH_OK && is_set(op, "vault")) {
+        into->user = ph_hidden_user(into->user, PH_HIDDEN_VAULT, &op->arena);
+        uid_validity = 0;
     }
     into->uid_validity = (uint32_t)uid_validity;
     into->origin = number_or(op, "origin", 0);
