@@ -21,9 +21,9 @@ int ph_change_journal_keep(struct ph_db *db, const char *const *tables, size_t c
 enum ph_change_journal_kind {
     PH_WRITTEN_MESSAGE,  /* a message was added to the mailbox, changed or removed */
     PH_WRITTEN_COUNTERS, /* of the mailbox */
-    PH_WRITTEN_MAILBOX,  /* its ACL or import records changed, or it got a name while it had messages */
-    PH_WRITTEN_NAMES,    /* the list of mailboxes */
-    PH_WRITTEN_TABLE,    /* for auditLog, the message is the id of the record */
+    PH_WRITTEN_MAILBOX, /* its ACL, import records or arrivals changed, or it got a name while it had messages */
+    PH_WRITTEN_NAMES, /* the list of mailboxes */
+    PH_WRITTEN_TABLE, /* for auditLog, the message is the id of the record */
 };
 
 struct ph_change_journal_entry {

@@ -26,6 +26,7 @@ static const char *const readable[][2] = {
     {"admintoken", "hash name scopes"},
     {"annotation", "key"},
     {"appPassword", "name hash protocols"},
+    {"arrivals", "origin digest"},
     {"changelog", "items"},
     {"clusternode", "kind name datacenter address"},
     {"content", "data"}, /* the blob layer encrypts it */

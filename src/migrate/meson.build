@@ -70,6 +70,7 @@ sources = files(
   'store/accounts.c',
   'store/annotations.c',
   'store/answer.c',
+  'store/arrivals_sync.c',
   'store/baseline.c',
   'store/baseline_rows.c',
   'store/changes_journal.c',

@@ -5,6 +5,7 @@ sources = files(
   'account/acme_state.c',
   'account/admin_token.c',
   'account/app_password.c',
+  'account/arrivals.c',
   'account/created.c',
   'account/directory_link.c',
   'account/dkim_key.c',

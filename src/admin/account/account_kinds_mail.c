@@ -21,6 +21,7 @@
 #include "mailbox/user/scripts.h"
 #include "mailbox/user/vacation.h"
 #include "sieve/script.h"
+#include "store/account/arrivals.h"
 #include "store/account/submission.h"
 #include "store/mailbox/subscription.h"
 
@@ -29,6 +30,11 @@
 static int remove_mailboxes(struct ph_kind_run *run)
 {
     static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
+    /* They go first, because a mirror looks at them when it deletes the mailboxes. */
+    struct ph_plan plan;
+    ph_plan_init(&plan, run->arena);
+    ph_store_arrivals_remove(&plan, run->user);
+    PH_TRY(ph_db_apply(ph_mailboxes_db(run->admin->mailboxes), &plan, run->err));
     for (size_t i = 0; i < sizeof suffixes / sizeof suffixes[0]; i++) {
         PH_TRY(ph_mailbox_delete_all(run->admin->mailboxes, &run->access,
                                      ph_hidden_user(run->user, suffixes[i], run->arena), run->err));

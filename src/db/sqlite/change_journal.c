@@ -46,6 +46,10 @@ struct watch {
     "(OLD.user, OLD.mailboxName, OLD.mailboxId, OLD.uidvalidity) IS NOT " \
     "(NEW.user, NEW.mailboxName, NEW.mailboxId, NEW.uidvalidity)"
 
+/* An arrival is recorded for any one mailbox of its account. It is deleted only with all of them. */
+#define ANY_MAILBOX \
+    "(SELECT mailboxId FROM mailboxPathV3 WHERE namespace = '#private' AND user >= @.user LIMIT 1)"
+
 static const struct watch watches[] = {
     {"messageIdTable", PH_WRITTEN_MESSAGE, "@.mailboxId", "@.messageId", "1", "1"},
     {"pop3metadata", PH_WRITTEN_MESSAGE, "@.mailboxId", "@.messageId", "@.uidl IS NOT NULL", "1"},
@@ -54,6 +58,8 @@ static const struct watch watches[] = {
     {"aclv2", PH_WRITTEN_MAILBOX, "@.id", "NULL", "1", "1"},
     {"imports", PH_WRITTEN_MAILBOX, "@.mailboxId", "NULL", "1", "1"},
     {"imported", PH_WRITTEN_MAILBOX, "@.mailboxId", "NULL", "1", "1"},
+    {"arrivals", PH_WRITTEN_MAILBOX, ANY_MAILBOX, "NULL",
+     "EXISTS (SELECT 1 FROM arrivals WHERE user = @.user AND messageId = @.messageId)", "1"},
     {"mailboxPathV3", PH_WRITTEN_NAMES, "NULL", "NULL", "1", PATH_DIFFERS},
     {"mailboxPathV3", PH_WRITTEN_MAILBOX, "@.mailboxId", "NULL",
      "EXISTS (SELECT 1 FROM messageIdTable WHERE mailboxId = @.mailboxId)", PATH_DIFFERS},

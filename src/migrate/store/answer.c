@@ -293,6 +293,8 @@ int ph_migration_answer(const struct ph_migration_store *store, struct ph_bytes 
         PH_TRY(read_list(NULL, record.at[3].bytes, (struct ph_table_reading){store, 0, NULL, &out, err}));
     } else if (kind == PH_REQUEST_SHARES) {
         PH_TRY(ph_share_lists_answer(store, bytes, &out, err));
+    } else if (kind == PH_REQUEST_ARRIVALS) {
+        PH_TRY(ph_arrivals_answer(store, bytes, &out, err));
     } else if (kind == PH_REQUEST_CHECK) {
         PH_TRY(continue_check(store, &out, err));
     } else if (kind == PH_REQUEST_SNAPSHOT) {

@@ -176,6 +176,7 @@ int ph_deltas_apply(struct ph_migration *m, const struct ph_flat_rows *deltas, b
                     bool *out_has_ignored, bool *is_exact)
 {
     PH_LOCAL_HEAP PH_ARRAY(struct changed_mailbox) mailboxes = {0};
+    PH_LOCAL_HEAP PH_ARRAY(struct ph_mailbox_row) listed = {0};
     int result = PH_OK;
     *out_has_ignored = false;
     *is_exact &= ph_db_traits(m->target->db)->is_local;
@@ -187,11 +188,15 @@ int ph_deltas_apply(struct ph_migration *m, const struct ph_flat_rows *deltas, b
         result = ph_names_find(m, &at[PH_DELTA_ID].uuid, &one.row);
         if (result == PH_OK) {
             ph_array_push(&mailboxes, one);
+            if (one.needs_listing) {
+                ph_array_push(&listed, one.row);
+            }
         } else if (result == PH_ENOTFOUND) {
             *out_has_ignored |= at[PH_DELTA_MESSAGES].bytes.len > 0;
             result = PH_OK;
         }
     }
+    result = result == PH_OK ? ph_arrivals_sync(m, listed.items, listed.count) : result;
     if (result == PH_OK && *is_exact && mailboxes.count > 0) {
         result = try_deltas(m, mailboxes.items, mailboxes.count, verifies_present, is_exact);
     }

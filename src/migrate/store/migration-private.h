@@ -26,6 +26,8 @@ enum ph_request_kind {
     PH_REQUEST_HOLDERS, /* the bytes are message ids, and the number is a ph_standby_marker_digest or 0; a list: PH_HOLDER_TYPES */
     PH_REQUEST_SHARES, /* the bytes are mailbox ids; for each, a record with its ACL as a list */
     PH_REQUEST_CHECK,  /* continues source_check.h; a record with 1 if the check is complete */
+    /* The bytes are a record of an account and the digest of its list. A record with 1 if that is the source's too; otherwise the list follows. */
+    PH_REQUEST_ARRIVALS,
 };
 
 #define PH_DESCRIPTION_TYPES "biiiii"
@@ -191,6 +193,7 @@ enum { PH_MAILBOX_TABLE_ACL = 0, PH_MAILBOX_TABLE_COUNT = 3, PH_STORE_TABLES_MAX
 extern const struct ph_table ph_store_tables[];
 extern const size_t ph_store_table_count;
 extern const struct ph_table ph_mailbox_tables[PH_MAILBOX_TABLE_COUNT];
+extern const struct ph_table ph_arrivals_table; /* read by key only */
 /* Returns the entry of ph_store_tables, or NULL. */
 const struct ph_table *ph_store_table_find(struct ph_bytes name);
 bool ph_table_is_audit(const struct ph_table *table);
@@ -205,8 +208,19 @@ int ph_table_scan(const struct ph_table *table, const struct ph_table_reading *r
 /* Makes the target's table equal to the list SOURCE, and verifies that unless the writes wait in m->commit. */
 int ph_table_sync(struct ph_migration *m, const struct ph_table *table, const struct ph_uuid *mailbox,
                   int64_t since_ms, struct ph_bytes source) PH_MUST_USE;
+/* Does so for the rows of one key. */
+int ph_table_sync_key(struct ph_migration *m, const struct ph_table *table, const struct ph_flat_row *key,
+                      struct ph_bytes source) PH_MUST_USE;
 /* Does so for the audit log's records since CHANGED_MS, which it reads from the source. */
 int ph_audit_log_copy(struct ph_migration *m, const struct ph_table *table, int64_t changed_ms) PH_MUST_USE;
+
+/* ---- arrivals_sync.c ---- */
+
+int ph_arrivals_answer(const struct ph_migration_store *store, struct ph_bytes request, struct ph_buf *out,
+                       struct ph_error *err) PH_MUST_USE;
+/* Copies the arrivals of the accounts that own MAILBOXES. */
+int ph_arrivals_sync(struct ph_migration *m, const struct ph_mailbox_row *mailboxes,
+                     size_t count) PH_MUST_USE;
 
 /* ---- shares.c ---- */
 

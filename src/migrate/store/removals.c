@@ -284,7 +284,7 @@ static int delete_emptied(struct removing *r)
 {
     struct ph_pass *pass = r->m->pass;
     size_t left = 0;
-    int result = PH_OK;
+    int result = ph_arrivals_sync(r->m, pass->surplus.items, pass->surplus.count);
     ph_places_sort(&r->kept, true);
     for (size_t i = 0; result == PH_OK && i < pass->surplus.count; i++) {
         const struct ph_mailbox_row row = pass->surplus.items[i];

@@ -129,6 +129,7 @@ static int compare_all(struct rounds *r)
     /* The source checks these tables as it reads them, so a revocation need not wait for the check of the rest. */
     result = result == PH_OK ? ph_accounts_sync(m, &(struct ph_accounts_request){0}) : result;
     result = result == PH_OK ? check_source(m) : result;
+    result = result == PH_OK ? ph_arrivals_sync(m, pass->names.items, pass->names.count) : result;
     for (size_t i = 0; result == PH_OK && i < pass->names.count; i++) {
         result = ph_mailbox_sync(m, &pass->names.items[i]);
         m->counts->mailboxes++;

@@ -71,6 +71,7 @@ struct syncing {
     struct ph_migration *m;
     const struct ph_table *table;
     const struct ph_uuid *mailbox;
+    const struct ph_flat_row *key;
     struct ph_plan plan;
     size_t plan_bytes;
     uint64_t differences;
@@ -147,7 +148,7 @@ static int compare(struct syncing *s, const struct ph_flat_rows *source, int64_t
 {
     PH_LOCAL(ph_buf_wipe) struct ph_buf list = PH_BUF(SIZE_MAX);
     PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows target = {0};
-    const struct ph_table_reading reading = {s->m->target, since_ms, s->mailbox, &list, s->m->err};
+    const struct ph_table_reading reading = {s->m->target, since_ms, s->mailbox, &list, s->m->err, s->key};
     s->differences = 0;
     PH_TRY(ph_table_read(s->table, &reading));
     PH_TRY(ph_flat_rows_index(&target, ph_buf_view(&list), source->types, source->key_count, s->m->err));
@@ -160,10 +161,10 @@ static int compare(struct syncing *s, const struct ph_flat_rows *source, int64_t
     return PH_OK;
 }
 
-int ph_table_sync(struct ph_migration *m, const struct ph_table *table, const struct ph_uuid *mailbox,
-                  int64_t since_ms, struct ph_bytes source)
+static int sync_rows(struct syncing s, int64_t since_ms, struct ph_bytes source)
 {
-    struct syncing s = {.m = m, .table = table, .mailbox = mailbox};
+    struct ph_migration *m = s.m;
+    const struct ph_table *table = s.table;
     struct ph_flat_rows records;
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
@@ -175,13 +176,25 @@ int ph_table_sync(struct ph_migration *m, const struct ph_table *table, const st
         result = compare(&s, &records, since_ms, false);
     }
     if (result == PH_OK && s.differences > 0) {
-        ph_migration_report(m, NULL, mailbox,
+        ph_migration_report(m, NULL, s.mailbox,
                             ph_arena_printf(&arena, "%llu rows of table %s differ after they were copied",
                                             (unsigned long long)s.differences, table->name));
     }
     ph_flat_rows_fini(&records);
     ph_arena_fini(&arena);
     return result;
+}
+
+int ph_table_sync(struct ph_migration *m, const struct ph_table *table, const struct ph_uuid *mailbox,
+                  int64_t since_ms, struct ph_bytes source)
+{
+    return sync_rows((struct syncing){.m = m, .table = table, .mailbox = mailbox}, since_ms, source);
+}
+
+int ph_table_sync_key(struct ph_migration *m, const struct ph_table *table, const struct ph_flat_row *key,
+                      struct ph_bytes source)
+{
+    return sync_rows((struct syncing){.m = m, .table = table, .key = key}, 0, source);
 }
 
 int ph_audit_log_copy(struct ph_migration *m, const struct ph_table *table, int64_t changed_ms)

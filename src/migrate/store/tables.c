@@ -300,6 +300,11 @@ const struct ph_table ph_store_tables[] = {
     {"auditLog", "ut", 1, .scan = PH_STMT_MIGRATE_AUDIT_RECORDS, .read = read_audit_records,
      .put = put_audit_record, .only_adds = true, .is_bookkeeping = true},
 };
+
+const struct ph_table ph_arrivals_table =
+    {"arrivals", "tuub", 2, .put_stmt = PH_STMT_ARRIVAL_PUT, .put_fields = "0123",
+     .remove_stmt = PH_STMT_MIGRATE_ARRIVAL_DELETE, .remove_fields = "01",
+     .key = PH_KEY_USER, .scan_key = PH_STMT_MIGRATE_ARRIVALS_OF};
 /* clang-format on */
 const size_t ph_store_table_count = sizeof ph_store_tables / sizeof ph_store_tables[0];
 _Static_assert(sizeof ph_store_tables / sizeof ph_store_tables[0] <= PH_STORE_TABLES_MAX, "too many tables");
