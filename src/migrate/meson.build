@@ -3,6 +3,7 @@
 sources = files(
   'compare.c',
   'digest_count.c',
+  'merge/digest.c',
   'merge/tally.c',
   'export.c',
   'export_present.c',
