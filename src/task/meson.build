@@ -14,6 +14,7 @@ sources = files(
   'backup/encrypted_site.c',
   'backup/extra.c',
   'backup/files.c',
+  'backup/history.c',
   'backup/manifest.c',
   'backup/owner.c',
   'backup/prune.c',

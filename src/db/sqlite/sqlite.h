@@ -39,6 +39,11 @@ int ph_sqlite_open(const struct ph_sqlite_options *options, struct ph_db **out_d
 int ph_sqlite_restored(const char *path, const char *directory, uint64_t age_s,
                        struct ph_error *err) PH_MUST_USE;
 
+/* Gives the restored store DB the rows that no pass copies, from the database in the directory REPLACED. Those of tasks and their
+ * progress are encrypted, and so need IS_SAME_STORE. The caller then skips DB's numbers, which renews the rows that describe it. */
+int ph_sqlite_take_bookkeeping(struct ph_db *db, const char *replaced, bool is_same_store,
+                               struct ph_error *err) PH_MUST_USE;
+
 /* ---- The schema of a store that is not open ---- */
 
 /* Checks that the existing store in DIRECTORY can be opened. A server may have it open. PH_ENOTFOUND: it has no tables yet.

@@ -315,3 +315,29 @@ int ph_sqlite_restored(const char *path, const char *directory, uint64_t age_s, 
     /* Into the file itself, which is moved alone. */
     return ph_sqlite_exec(&store, "PRAGMA wal_checkpoint(TRUNCATE)", err);
 }
+
+/* ---- A restored store that continues the replaced one ---- */
+
+/* These rows describe the segment files, which come from the backup. */
+#define ROWS_OF_FILES "('erasure', 'content scrub')"
+
+int ph_sqlite_take_bookkeeping(struct ph_db *db, const char *replaced, bool is_same_store,
+                               struct ph_error *err)
+{
+    static const char counts[] =
+        "DELETE FROM main.outboundSentCount; INSERT INTO main.outboundSentCount SELECT * FROM old.outboundSentCount; "
+        "INSERT OR REPLACE INTO main.outboundStsPolicy SELECT * FROM old.outboundStsPolicy";
+    static const char tasks[] =
+        "DELETE FROM main.tasks; INSERT INTO main.tasks SELECT * FROM old.tasks; "
+        "DELETE FROM main.taskprogress WHERE name NOT IN " ROWS_OF_FILES "; "
+        "INSERT INTO main.taskprogress SELECT * FROM old.taskprogress WHERE name NOT IN " ROWS_OF_FILES;
+    PH_LOCAL(ph_sqlite_disconnect) struct ph_sqlite_connection store = {0};
+    PH_TRY(ph_sqlite_connect(&store, ((struct ph_sqlite *)db)->path, PH_SQLITE_WRITER, err));
+    char *attach = sqlite3_mprintf("ATTACH '%q/posthouse.db' AS old; BEGIN", replaced);
+    const int result = ph_sqlite_exec(&store, attach, err);
+    sqlite3_free(attach);
+    PH_TRY(result);
+    PH_TRY(ph_sqlite_exec(&store, counts, err));
+    PH_TRY(is_same_store ? ph_sqlite_exec(&store, tasks, err) : PH_OK);
+    return ph_sqlite_exec(&store, "COMMIT", err);
+}

@@ -9,6 +9,7 @@
 #include "base/local.h"
 #include "db/change_journal.h"
 #include "migrate/store/changes.h"
+#include "migrate/store/standby.h"
 #include "store/mailbox/counter.h"
 #include "store/message/pop3_metadata.h"
 #include "store/task_progress.h"
@@ -195,36 +196,50 @@ static int read_changes(struct finding *f, const struct ph_change_journal_page *
     return result;
 }
 
+static struct ph_bytes serial_name(struct ph_bytes copy, struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(name, SIZE_MAX);
+    ph_buf_str(&name, "copy ");
+    for (size_t i = 0; i < copy.len; i++) {
+        ph_buf_printf(&name, "%02x", copy.ptr[i]);
+    }
+    return ph_arena_bytes(arena, ph_buf_view(&name));
+}
+
+int ph_standby_serial_given(struct ph_db *source, struct ph_bytes copy, int64_t *out_serial,
+                            struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_task_progress row = {0};
+    struct ph_error cause = {0};
+    uint64_t serial = 0;
+    const int result = ph_store_task_progress_get(source, serial_name(copy, &arena), &arena, &row, &cause);
+    (void)ph_bytes_to_u64(row.state, &serial);
+    *out_serial = (int64_t)serial;
+    return result == PH_OK || result == PH_ENOTFOUND ? PH_OK : ph_fail(err, result, "%s", cause.text);
+}
+
 /* The journal expires, and with it the evidence that the store went back. So the store also counts, for each copy, the new positions that
  * it has given out, and commits that number before the copy gets the changes. A lower number than the copy's means lost commits. A
  * store that went back counts no further, so this remains true. */
 static int count_position(struct ph_change_search *s, struct ph_arena *arena)
 {
-    PH_LOCAL_BUF(name, SIZE_MAX);
-    struct ph_task_progress row = {0};
     struct ph_error cause = {0};
-    uint64_t serial = 0;
-    ph_buf_str(&name, "copy ");
-    for (size_t i = 0; i < s->copy.len; i++) {
-        ph_buf_printf(&name, "%02x", s->copy.ptr[i]);
-    }
-    int result = ph_store_task_progress_get(s->store->db, ph_buf_view(&name), arena, &row, &cause);
-    result = result == PH_ENOTFOUND ? PH_OK : result;
-    (void)ph_bytes_to_u64(row.state, &serial);
-    s->flags |= (int64_t)serial < s->serial ? PH_CHANGES_WENT_BACK : 0;
-    s->serial = (int64_t)serial;
-    if (result == PH_OK && (s->flags & PH_CHANGES_WENT_BACK) == 0 &&
-        !ph_bytes_eq(s->since, ph_buf_view(&s->position))) {
+    int64_t serial = 0;
+    PH_TRY(ph_standby_serial_given(s->store->db, s->copy, &serial, s->err));
+    s->flags |= serial < s->serial ? PH_CHANGES_WENT_BACK : 0;
+    s->serial = serial;
+    if ((s->flags & PH_CHANGES_WENT_BACK) == 0 && !ph_bytes_eq(s->since, ph_buf_view(&s->position))) {
         struct ph_plan plan;
         ph_plan_init(&plan, arena);
-        row = (struct ph_task_progress){
+        const struct ph_task_progress row = {
             PH_BYTES(""), ph_bytes_str(ph_arena_printf(arena, "%lld", (long long)s->serial + 1))};
-        ph_store_task_progress_put(&plan, ph_buf_view(&name), &row,
+        ph_store_task_progress_put(&plan, serial_name(s->copy, arena), &row,
                                    (int64_t)(ph_real_us(s->store->clock) / 1000));
         /* A source that cannot write needs its mirror more than ever. */
         s->serial += ph_db_apply(s->store->db, &plan, &cause) == PH_OK ? 1 : 0;
     }
-    return result == PH_OK ? PH_OK : ph_fail(s->err, result, "%s", cause.text);
+    return PH_OK;
 }
 
 int ph_changes_from_journal(struct ph_change_search *search)

@@ -87,6 +87,27 @@ static int try_read(struct reading *r, const struct ph_uuid *id, const struct ph
     return result;
 }
 
+/* Reads the content of a damaged message from any mailbox of the store's backup. */
+static bool read_backup(struct reading *r, const struct ph_uuid *id, const struct ph_message_state *state,
+                        struct ph_buf *out)
+{
+    const struct ph_migration_store *own = r->store;
+    struct ph_message_state saved = {0};
+    struct ph_error ignored = {0};
+    if (own->backup == NULL ||
+        ph_store_message_state_view(own->backup->db, id, 1, &r->arena, take_any, &saved, &ignored) != PH_OK ||
+        !saved.exists) {
+        return false;
+    }
+    struct ph_migration_store backup = *own->backup;
+    backup.blobs = own->blobs; /* for the pool of the spool */
+    r->store = &backup;
+    r->mailbox.id = saved.row.mailbox_id;
+    const int result = try_read(r, id, state, out, &ignored);
+    r->store = own;
+    return result == PH_OK;
+}
+
 /* Writes the record of one message to OUT, and leaves its content in the spool. */
 static int describe(struct reading *r, const struct ph_place *place, struct ph_message_state *state,
                     struct ph_buf *out, struct ph_error *err)
@@ -107,13 +128,17 @@ static int describe(struct reading *r, const struct ph_place *place, struct ph_m
         }
         const uint64_t uid = state->row.uid;
         result = try_read(r, id, state, out, &cause);
-        if (result != PH_ENOTFOUND && result != PH_ECORRUPT) {
+        /* A restore does not wait for a missing segment. */
+        const bool is_away = result == PH_EUNAVAILABLE && r->store->backup != NULL;
+        if (result != PH_ENOTFOUND && result != PH_ECORRUPT && !is_away) {
             return result == PH_OK ? PH_OK : ph_fail(err, result, "%s", cause.text);
         }
         /* The message is damaged unless it was moved or deleted in the meantime. */
         result = ph_store_message_state_get(r->store->db, &r->mailbox.id, id, 1, &r->arena, state, err);
         if (result == PH_OK && state->exists && state->row.uid == uid) {
-            ph_flat_row_put(out, ph_null(), ph_text_str(cause.text));
+            if (!read_backup(r, id, state, out)) {
+                ph_flat_row_put(out, ph_null(), ph_text_str(cause.text));
+            }
             return PH_OK;
         }
     }

@@ -185,6 +185,11 @@ static int check_pair(struct ph_migration *m, const struct ph_value *source, con
                       const struct ph_checkpoint *checkpoint)
 {
     const bool is_same = ph_bytes_eq(source[PH_IS_IDENTITY].bytes, target[PH_IS_IDENTITY].bytes);
+    if (m->options->is_restore) {
+        return source[PH_IS_SEPARATOR].i64 == target[PH_IS_SEPARATOR].i64
+                   ? PH_OK
+                   : ph_fail(m->err, PH_EINVALID, "the stores have different hierarchy separators");
+    }
     /* If the target is a copy and the source is none, they are two stores. */
     if (is_same && checkpoint->state == PH_MIGRATION_COPYING && source[PH_IS_UNFINISHED].i64 == 0) {
         return refuse_older_source(m, "was restored from a backup of the target");
@@ -284,10 +289,11 @@ int ph_migration_begin(struct ph_migration *m, const struct ph_source_changes *c
     result = result == PH_OK ? ph_checkpoint_get(m->target->db, NULL, &checkpoint, m->err) : result;
     result = result == PH_OK ? check_pair(m, source, target.at, &checkpoint) : result;
     bool went_back = false;
-    result = result == PH_OK ? check_history(m, changes->header.at, &went_back) : result;
+    const bool is_restore = m->options->is_restore;
+    result = result == PH_OK && !is_restore ? check_history(m, changes->header.at, &went_back) : result;
     *out_was_copying = checkpoint.state == PH_MIGRATION_COPYING;
     result = m->options->is_copy && *out_was_copying ? record_stop(m, result, went_back) : result;
-    result = result == PH_OK ? mark_target(m, source, target.at, *out_was_copying) : result;
+    result = result == PH_OK ? mark_target(m, source, target.at, *out_was_copying || is_restore) : result;
     m->source_has_uids = source[PH_IS_NUMBERED].i64 != 0;
     m->target_has_uids = target.at[PH_IS_NUMBERED].i64 != 0;
     m->counts->is_from_james = source[PH_IS_SHARED].i64 != 0;
@@ -324,6 +330,10 @@ int ph_migration_run(const struct ph_migration_options *options, struct ph_migra
     m.replica = ph_replica_begin(m.target->mailboxes);
     result = result == PH_OK ? ph_rounds_run(&m) : result;
     result = result == PH_OK ? ph_holds_admit_copied(m.target->db, err) : result;
+    if (options->is_restore) {
+        result = result == PH_OK ? ph_queue_copy(&m) : result;
+        m.is_final = false;
+    }
     result = result == PH_OK && m.is_final ? ph_checkpoint_get(m.target->db, NULL, &checkpoint, err) : result;
     result = result == PH_OK && m.is_final ? check_source_stopped(&m) : result;
     if (result == PH_OK && m.is_final && out_counts->is_from_james && options->check_james != NULL) {

@@ -27,9 +27,10 @@ struct ph_migration_store {
     struct ph_queue *queue; /* NULL: the store lacks its tables */
     const struct ph_clock *clock;
     const char *spool_directory;
-    struct ph_bytes baseline_keys; /* a release adds them to its baseline (baseline.h) */
-    bool reads_all_datacenters;    /* listings are as complete as those of a final pass */
-    struct ph_source_check *check; /* of a source that answers mirrors; otherwise NULL */
+    struct ph_bytes baseline_keys;           /* a release adds them to its baseline (baseline.h) */
+    bool reads_all_datacenters;              /* listings are as complete as those of a final pass */
+    struct ph_source_check *check;           /* of a source that answers mirrors; otherwise NULL */
+    const struct ph_migration_store *backup; /* supplies the content that is damaged here; may be NULL */
 };
 
 /* ---- The source's side ---- */
@@ -87,6 +88,9 @@ struct ph_migration_options {
     unsigned audit_days; /* of the target */
     /* For a mirror or a backup: no pass is final, nothing is written to the source, and the queue is copied, not moved. */
     bool is_copy;
+    /* The target is a restored backup of the source, and no server uses either. It stays a store of its own, the queue is copied, and
+     * nothing is written to the source. The caller then skips the target's numbers (db/restored.h). */
+    bool is_restore;
     bool compares_all; /* compare every listing, instead of trusting the source's record of changes */
     struct ph_migration_selection selection;
     const atomic_bool *is_canceled; /* may be NULL; the pass ends soon with PH_EUNAVAILABLE */

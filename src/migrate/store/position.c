@@ -55,7 +55,9 @@ static void put(struct ph_position *p, const struct ph_clock *clock, struct ph_p
 
 void ph_position_put(struct ph_migration *m, struct ph_plan *plan)
 {
-    put(&m->pass->position, m->target->clock, plan);
+    if (!m->options->is_restore) {
+        put(&m->pass->position, m->target->clock, plan);
+    }
 }
 
 int ph_position_save(struct ph_migration *m)
@@ -80,6 +82,18 @@ int ph_position_reset(struct ph_db *db, struct ph_bytes restored, struct ph_erro
     const int result = ph_db_apply(db, &plan, err);
     ph_position_fini(&position);
     ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_standby_serial_had(struct ph_db *copy, int64_t *out_serial, struct ph_error *err)
+{
+    struct ph_pass pass = {0};
+    struct ph_migration m = {.target = &(struct ph_migration_store){.db = copy}, .pass = &pass, .err = err};
+    ph_arena_init(&pass.arena, 0);
+    const int result = ph_position_load(&m);
+    *out_serial = pass.position.serial;
+    ph_position_fini(&pass.position);
+    ph_arena_fini(&pass.arena);
     return result;
 }
 

@@ -138,7 +138,7 @@ static int begin_copying(struct ph_migration *m)
 int ph_queue_copy(struct ph_migration *m)
 {
     struct copying c = {.m = m};
-    int result = begin_copying(m);
+    int result = m->options->is_restore ? PH_OK : begin_copying(m);
     result = result == PH_OK ? compare(&c) : result;
     result = result == PH_OK ? ph_queued_act(m->target->queue, &c.surplus, PH_QUEUE_DELETE, m->err) : result;
     for (size_t next = 0; result == PH_OK && next < c.missing.list.count;) {

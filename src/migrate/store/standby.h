@@ -58,6 +58,12 @@ int ph_standby_marker(struct ph_db *db, struct ph_buf *out, struct ph_error *err
 /* Returns a number that stands for MARKER, and is never 0. */
 int64_t ph_standby_marker_digest(struct ph_bytes marker);
 
+/* A SQLite source counts the positions that it has given to each whole copy, which remembers the highest. Both are 0 before the
+ * first pass. COPY is an identity. */
+int ph_standby_serial_given(struct ph_db *source, struct ph_bytes copy, int64_t *out_serial,
+                            struct ph_error *err) PH_MUST_USE;
+int ph_standby_serial_had(struct ph_db *copy, int64_t *out_serial, struct ph_error *err) PH_MUST_USE;
+
 /* PH_EBUSY: another process has the keyspace open. */
 int ph_standby_check_alone(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 

@@ -213,11 +213,15 @@ int ph_backup_set_aside(const char *target, bool is_dry_run, char out_name[PH_BA
 /* Removes an unfinished restore from TARGET, and moves the store in its subdirectory NAME back. */
 int ph_backup_put_back(const char *target, const char *name, struct ph_error *err) PH_MUST_USE;
 
+/* Adds the lines of the history in the data directory REPLACED to that in TARGET. A file that fails does not stop the others. */
+int ph_backup_add_history(const char *replaced, const char *target, struct ph_error *err) PH_MUST_USE;
+
 /* What a restore writes besides the generation's files. */
 struct ph_restore_needs {
     bool is_store_only;    /* it leaves out the history */
     bool keeps_mail;       /* it adds the newer mail of the store in the target */
     const char *temporary; /* the directory where it copies that store to read it; NULL: it does not */
+    bool reads_generation; /* it also unpacks the generation there */
 };
 /* Checks, without writing, that TARGET can be written and that all file systems have the space. PH_EFULL names what is needed. */
 int ph_backup_check_restore(const char *directory, const char *generation, const char *target,
@@ -226,8 +230,10 @@ int ph_backup_check_restore(const char *directory, const char *generation, const
 /* No server starts on TARGET between these two calls (PH_RESTORED_UNFINISHED in db/restored.h). Both are durable. */
 int ph_backup_mark_unfinished(const char *target, const char *generation, struct ph_error *err) PH_MUST_USE;
 int ph_backup_mark_finished(const char *target, struct ph_error *err) PH_MUST_USE;
-/* Reports whether TARGET has that mark, and all of GENERATION. */
+/* Reports whether TARGET has that mark, and all of GENERATION. The store that it replaces must still be set aside. */
 bool ph_backup_is_unpacked(const char *target, const char *generation);
+/* Removes such a store, if it replaces one: it may have a part of that store's changes. The mark stays. */
+int ph_backup_discard_unpacked(const char *target, bool *out_is_discarded, struct ph_error *err) PH_MUST_USE;
 
 int ph_backup_sync_directory(const char *path, struct ph_error *err) PH_MUST_USE;
 /* Removes PATH and everything below it, without following links. A missing PATH is no error. */

@@ -198,6 +198,18 @@ static uint64_t measure_generation(const json_t *manifest, bool is_store_only, j
     return bytes;
 }
 
+/* Returns the bytes that ph_backup_unpack cannot borrow. */
+static uint64_t measure_unshared(const json_t *manifest)
+{
+    const json_t *files = json_object_get(manifest, "files");
+    uint64_t bytes = RESTORE_SLACK_BYTES;
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        const json_t *entry = json_array_get(files, i);
+        bytes += ph_backup_is_shared(ph_backup_text(entry, "path")) ? 0 : ph_backup_restored_bytes(entry);
+    }
+    return bytes;
+}
+
 int ph_backup_check_restore(const char *directory, const char *generation, const char *target,
                             const struct ph_restore_needs *needs, struct ph_error *err)
 {
@@ -219,11 +231,12 @@ int ph_backup_check_restore(const char *directory, const char *generation, const
         const uint64_t freed = bytes_below(target, "segments") + bytes_below(target, "history") +
                                bytes_below(target, PH_BACKUP_MARK) + bytes_below(target, PH_BACKUP_DATABASE);
         bytes -= freed < bytes ? freed : bytes;
-    } else if (needs->keeps_mail) {
-        bytes += growth.bytes;
+    } else {
+        bytes += bytes_below(target, "history") + (needs->keeps_mail ? growth.bytes : 0);
     }
     if (needs->temporary != NULL) {
         const uint64_t copied = RESTORE_SLACK_BYTES + growth.open_bytes +
+                                (needs->reads_generation ? measure_unshared(manifest) : 0) +
                                 bytes_below(target, PH_BACKUP_DATABASE) +
                                 bytes_below(target, PH_BACKUP_DATABASE "-wal");
         PH_TRY(require_space(needs->temporary, copied, "set TMPDIR to another disk", err));

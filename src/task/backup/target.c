@@ -200,19 +200,44 @@ int ph_backup_put_back(const char *target, const char *name, struct ph_error *er
 
 /* ---- The mark of an unfinished restore ---- */
 
+static int is_aside(const struct dirent *entry)
+{
+    return ph_bytes_starts(ph_bytes_str(entry->d_name), PH_BYTES(PH_RESTORED_ASIDE_PREFIX));
+}
+
+/* Appends the name of the newest replaced store, after a space. The mark has it, so that a store which the operator has moved
+ * back is never taken for the unfinished one. */
+static void put_replaced(const char *target, struct ph_buf *out)
+{
+    struct dirent **entries = NULL;
+    const size_t start = out->len;
+    for (int i = scandir(target, &entries, is_aside, alphasort) - 1; i >= 0; i--) {
+        struct ph_backup_path path;
+        if (out->len == start &&
+            ph_backup_join(&path, NULL, target, entries[i]->d_name, PH_BACKUP_DATABASE) == PH_OK &&
+            access(path.text, F_OK) == 0) {
+            ph_buf_printf(out, " %s", entries[i]->d_name);
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+}
+
 int ph_backup_mark_unfinished(const char *target, const char *generation, struct ph_error *err)
 {
     struct ph_backup_path path;
+    PH_LOCAL_BUF(text, SIZE_MAX);
+    ph_buf_str(&text, generation);
+    put_replaced(target, &text);
     int result = ph_backup_make_directory(target, err);
     result = result == PH_OK ? ph_backup_join(&path, err, target, PH_RESTORED_UNFINISHED) : result;
     if (result != PH_OK) {
         return result;
     }
-    const size_t len = strlen(generation);
     const int fd = unlink(path.text) == 0 || errno == ENOENT
                        ? open(path.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644)
                        : -1;
-    if (fd < 0 || write(fd, generation, len) != (ssize_t)len || fsync(fd) != 0) {
+    if (fd < 0 || write(fd, text.ptr, text.len) != (ssize_t)text.len || fsync(fd) != 0) {
         result = fail_path(err, path.text);
     }
     if (fd >= 0) {
@@ -223,11 +248,14 @@ int ph_backup_mark_unfinished(const char *target, const char *generation, struct
 
 bool ph_backup_is_unpacked(const char *target, const char *generation)
 {
-    char marked[PH_BACKUP_NAME_BYTES] = "";
+    char marked[PH_BACKUP_NAME_BYTES + NAME_MAX + 2] = "";
+    PH_LOCAL_BUF(text, SIZE_MAX);
+    ph_buf_str(&text, generation);
+    put_replaced(target, &text);
     const int fd = open(target, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const int mark = fd < 0 ? -1 : openat(fd, PH_RESTORED_UNFINISHED, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     const bool is_unpacked =
-        mark >= 0 && read(mark, marked, sizeof marked - 1) > 0 && strcmp(marked, generation) == 0 &&
+        mark >= 0 && read(mark, marked, sizeof marked - 1) > 0 && strcmp(marked, ph_buf_cstr(&text)) == 0 &&
         faccessat(fd, PH_BACKUP_DATABASE, F_OK, 0) == 0 && faccessat(fd, PH_BACKUP_MARK, F_OK, 0) != 0 &&
         faccessat(fd, PH_RESTORED_MOVING, F_OK, 0) != 0;
     if (mark >= 0) {
@@ -237,6 +265,33 @@ bool ph_backup_is_unpacked(const char *target, const char *generation)
         close(fd);
     }
     return is_unpacked;
+}
+
+/* The database goes last, so that the next run continues an interrupted removal. */
+int ph_backup_discard_unpacked(const char *target, bool *out_is_discarded, struct ph_error *err)
+{
+    PH_LOCAL_BUF(replaced, SIZE_MAX);
+    put_replaced(target, &replaced);
+    *out_is_discarded = replaced.len > 0;
+    if (!*out_is_discarded) {
+        return PH_OK;
+    }
+    struct dirent **entries = NULL;
+    const int count = scandir(target, &entries, is_content, NULL);
+    int result = count < 0 ? fail_path(err, target) : PH_OK;
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        struct ph_backup_path path;
+        if (result == PH_OK && strcmp(name, PH_RESTORED_UNFINISHED) != 0 &&
+            strcmp(name, PH_BACKUP_DATABASE) != 0) {
+            result = ph_backup_join(&path, err, target, name);
+            result = result == PH_OK ? ph_backup_remove_tree(path.text, err) : result;
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    result = result == PH_OK ? ph_backup_sync_directory(target, err) : result;
+    return result == PH_OK ? ph_backup_clear_target(target, err) : result;
 }
 
 int ph_backup_mark_finished(const char *target, struct ph_error *err)
