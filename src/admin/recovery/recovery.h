@@ -37,6 +37,8 @@ struct ph_recovery {
     struct ph_admin_peer old_peer;
     struct ph_admin_peer live;
     bool lacks_settings; /* OLD has lost rows of accounts or settings to damage */
+    bool
+        is_origin; /* of a restore: OLD had all that the backup has, so a baseline of its own does not count */
     enum ph_recovery_scope scope;
     bool is_dry; /* the callbacks report what would be done */
     /* Both or neither: the old account USER is the live account INTO. The live store remembers that. */

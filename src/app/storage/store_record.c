@@ -156,6 +156,14 @@ static bool is_older(struct ph_db *db, uint64_t recorded)
            ph_bytes_to_u64(row.state, &mark) && mark < recorded;
 }
 
+/* A backup has the first half of the digest. */
+bool ph_store_record_names(const struct ph_store_record *record, const char *identity)
+{
+    struct content content;
+    return record != NULL && identity[0] != '\0' && read_content(record, &content, NULL) == PH_OK &&
+           ph_bytes_starts(content.identity, ph_bytes_str(identity));
+}
+
 bool ph_store_record_is_ahead(const struct ph_store_record *record, struct ph_db *db)
 {
     struct content content;

@@ -22,6 +22,8 @@ int ph_store_record_open(const char *config_path, uid_t owner, struct ph_store_r
 struct ph_store_record *ph_store_record_find(const struct ph_config *config);
 void ph_store_record_close(struct ph_store_record **record);
 
+/* Reports whether RECORD, which may be NULL, names the store whose IDENTITY a backup has (task/backup/backup.h). */
+bool ph_store_record_names(const struct ph_store_record *record, const char *identity);
 /* Reports whether DB is an older copy of RECORD's store. RECORD may be NULL. */
 bool ph_store_record_is_ahead(const struct ph_store_record *record, struct ph_db *db);
 /* For a process that has found no server in DATA_DIR. Returns PH_EUNAVAILABLE if one is running. RECORD may be NULL. */

@@ -199,12 +199,18 @@ int ph_cli_restore(const struct ph_cli_call *call)
     }
     const bool keeps = ph_cli_has(call, PH_CLI_KEEP_REVOCATIONS);
     const bool drops = ph_cli_has(call, PH_CLI_NO_KEEP_REVOCATIONS);
+    const bool keeps_mail = ph_cli_has(call, PH_CLI_KEEP_NEWER_MAIL);
+    const bool is_rollback = ph_cli_has(call, PH_CLI_ROLLBACK);
     if (keeps && drops) {
         return refuse(call, "--keep-revocations cannot be used with --no-keep-revocations");
     }
-    if (call->name_count > 0 && (keeps || drops || ph_cli_has(call, PH_CLI_KEEP_NEWER_MAIL))) {
-        return refuse(call,
-                      "the options to keep revocations or newer mail cannot be used with --user or --domain");
+    if (is_rollback && (keeps || keeps_mail)) {
+        return refuse(call, "--rollback cannot be used with --keep-revocations or --keep-newer-mail");
+    }
+    if (call->name_count > 0 && (keeps || drops || keeps_mail || is_rollback)) {
+        return refuse(
+            call,
+            "--rollback and the options to keep revocations or newer mail cannot be used with --user or --domain");
     }
     if (call->name_count != 1) {
         return call->name_count == 0 ? ph_cli_restore_whole(call)

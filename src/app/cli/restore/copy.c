@@ -117,7 +117,7 @@ static int open_source(struct filling *f)
     result = result == PH_OK ? ph_source_set_identity(store.db, f->counts->generation, f->err) : result;
     ph_channel_leave(f->side.channel);
     if (result == PH_OK) {
-        ph_restore_audit(f->call, f->config, f->counts->generation, false, f->side.channel);
+        ph_restore_audit(f->call, f->config, f->counts->generation, false, false, f->side.channel);
     }
     return result;
 }
@@ -218,7 +218,7 @@ static void print_warnings(const json_t *report, bool is_into_sqlite)
         fputc('\n', stderr);
         return;
     }
-    if (json_is_true(json_object_get(report, "copy"))) {
+    if (json_is_true(json_object_get(report, "copy")) && !json_is_array(json_object_get(report, "access"))) {
         fputs("posthouse: note: queued mail is restored on hold, because it may have been sent since; see "
               "`posthouse queue list`\n",
               stderr);

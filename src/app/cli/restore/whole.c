@@ -3,8 +3,8 @@
  * `restore` of a whole site. It checks the generation, the configuration, every destination and the free space before it changes
  * anything. If it cannot copy the generation, it puts the previous store back.
  *
- * The site's files belong to the backup's configuration. They return to their paths only if that configuration is the one in
- * use afterwards. Otherwise they are unpacked below the data directory, for the operator to choose from.
+ * The site's files return to their paths if the configuration in use afterwards is the backup's, or a later one of the same site.
+ * Otherwise they are unpacked below the data directory, for the operator to choose from.
  */
 #include <errno.h>
 #include <limits.h>
@@ -17,9 +17,9 @@
 #include "app/cli/restore/copy.h"
 #include "app/cli/restore/key.h"
 #include "app/cli/restore/replaced.h"
-#include "app/cli/transfer/old_store.h"
 #include "app/cli/transfer/remote.h"
 #include "app/command/check_config.h"
+#include "app/command/input.h"
 #include "app/command/terminal.h"
 #include "app/server/sandbox.h"
 #include "app/setup/init.h"
@@ -47,11 +47,16 @@ struct restore {
     const char *target;
     bool lacks_config;       /* the machine has no configuration file */
     bool has_old_text;       /* its file is the backup's, as it was before the conversion */
+    bool is_own_site;        /* the machine has run the backup's site */
+    bool keeps_config;       /* the machine's file stays in use */
+    bool is_listed;          /* what the restore drops has been printed */
+    FILE *out;               /* for the lines of a run; may be NULL */
     bool is_in_place;        /* the site's files return to their paths */
     char root[PATH_MAX];     /* where they go otherwise */
     bool has_old_store;      /* which --force moves aside */
     char previous[PATH_MAX]; /* where that store is; empty: there is none */
     bool has_problems;
+    bool has_present_key;
     struct ph_privileges owner; /* of a target that must be created */
     struct ph_backup_counts counts;
     json_t *report; /* more members for --json */
@@ -106,6 +111,44 @@ static bool has_content(const char *path, struct ph_bytes text)
     return is_same;
 }
 
+static struct ph_restore_end end_of(const struct restore *r, const struct ph_config *present,
+                                    const char *target, const char *previous)
+{
+    return (struct ph_restore_end){.call = r->call,
+                                   .config = r->config,
+                                   .present = present,
+                                   .key = r->key.master,
+                                   .generation = r->generation,
+                                   .target = target,
+                                   .previous = previous,
+                                   .is_store_only = r->is_store_only,
+                                   .is_dry = r->is_dry_run,
+                                   .is_listed = r->is_listed,
+                                   .level = r->conversion.level,
+                                   .out = r->out,
+                                   .report = r->report};
+}
+
+/* Reports whether the machine's configuration is valid, and has been used with a store of the backup's site. */
+static bool is_own_site(const struct restore *r)
+{
+    PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
+    if (present == NULL || present->root->store.engine != PH_CONFIG_ENGINE_SQLITE) {
+        return false;
+    }
+    json_auto_t *manifest = NULL;
+    PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(present);
+    struct ph_restore_end end = end_of(r, present, present->root->data_dir, present->root->data_dir);
+    return (ph_backup_read_manifest(r->directory, r->generation, &manifest, NULL) == PH_OK &&
+            ph_store_record_names(record, ph_json_text_or_empty(manifest, "store"))) ||
+           ph_restore_finds_site(&end);
+}
+
+static bool replaces_files(const struct restore *r)
+{
+    return ph_cli_has(r->call, PH_CLI_FORCE) && (!r->is_own_site || ph_cli_has(r->call, PH_CLI_ROLLBACK));
+}
+
 /* Chooses between the backup's configuration and the existing one. Returns an exit code. */
 static int choose_config(struct restore *r)
 {
@@ -118,13 +161,15 @@ static int choose_config(struct restore *r)
     r->has_old_text = saved->differs && has_content(path, ph_buf_view(&saved->old_text));
     const bool replaces = !r->lacks_config && !r->has_old_text && !has_content(path, ph_buf_view(&text));
     r->is_in_place = has_config && (!replaces || ph_cli_has(r->call, PH_CLI_FORCE));
-    int code = r->is_in_place ? load_text(r, ph_buf_view(&text)) : EX_OK;
+    r->keeps_config = !r->is_in_place || (replaces && !replaces_files(r));
+    int code = r->keeps_config ? EX_OK : load_text(r, ph_buf_view(&text));
     /* A cluster's configuration replaces none: it would connect this server to that cluster. */
     if (code == EX_OK && replaces && is_cassandra(r)) {
         r->is_in_place = false;
+        r->keeps_config = true;
         ph_config_free(&r->config);
     }
-    code = r->is_in_place ? code : load_present(r);
+    code = r->keeps_config ? load_present(r) : code;
     ph_buf_wipe(&text);
     if (code == EX_OK) {
         r->target = r->config->root->data_dir;
@@ -146,8 +191,8 @@ static void report_file(void *ctx, const char *path, enum ph_site_file_outcome o
     const struct restore *r = ctx;
     json_array_append_new(json_object_get(r->report, "site_files"),
                           json_pack("{s:s, s:s}", "path", path, "outcome", words[outcome][0]));
-    if (!is_json(r)) {
-        ph_terminal_printf(stdout, "%-13s %s%s\n", words[outcome][r->is_dry_run ? 1 : 0], path,
+    if (r->out != NULL) {
+        ph_terminal_printf(r->out, "%-13s %s%s\n", words[outcome][r->is_dry_run ? 1 : 0], path,
                            words[outcome][2]);
     }
 }
@@ -176,7 +221,7 @@ static int restore_site(struct restore *r, bool is_check)
     const struct ph_site_restore_options options = {
         .root = r->is_in_place ? NULL : r->root,
         .config_path = r->is_in_place ? ph_cli_config_path(r->call) : NULL,
-        .replaces = ph_cli_has(r->call, PH_CLI_FORCE),
+        .replaces = r->is_in_place ? replaces_files(r) : ph_cli_has(r->call, PH_CLI_FORCE),
         .is_dry_run = is_check || r->is_dry_run,
         .report = is_check ? NULL : report_file,
         .ctx = r,
@@ -191,13 +236,16 @@ static int restore_site(struct restore *r, bool is_check)
 
 /* ---- The data directory ---- */
 
-static bool holds_backup(const struct restore *r)
+static int check_backup_outside(struct restore *r)
 {
     PH_LOCAL_HEAP char *outer = realpath(r->target, NULL);
     PH_LOCAL_HEAP char *inner = realpath(r->directory, NULL);
     const size_t len = outer == NULL ? 0 : strlen(outer);
     return outer != NULL && inner != NULL && strncmp(inner, outer, len) == 0 &&
-           (inner[len] == '/' || inner[len] == '\0');
+                   (inner[len] == '/' || inner[len] == '\0')
+               ? ph_fail(&r->err, PH_ECONFLICT,
+                         "%.160s is not empty, and contains the backup: move that elsewhere", r->target)
+               : PH_OK;
 }
 
 static int check_target(struct restore *r)
@@ -210,10 +258,7 @@ static int check_target(struct restore *r)
     if (result != PH_ECONFLICT) {
         return result == PH_OK ? PH_OK : ph_fail(&r->err, result, "%s", reason.text);
     }
-    if (holds_backup(r)) {
-        return ph_fail(&r->err, result, "%.160s is not empty, and contains the backup: move that elsewhere",
-                       r->target);
-    }
+    PH_TRY(check_backup_outside(r));
     if (!ph_cli_has(r->call, PH_CLI_FORCE)) {
         return ph_fail(&r->err, result,
                        "%.140s is not empty: stop the server and use --force to move its store aside",
@@ -252,31 +297,13 @@ static int set_aside(struct restore *r)
     return PH_OK;
 }
 
-/* Reports whether the store of CONFIG can be read, and is not the one that was backed up. */
-static bool is_other_site(const struct restore *r, const struct ph_config *config)
-{
-    char identity[PH_BACKUP_IDENTITY_BYTES];
-    json_auto_t *manifest = NULL;
-    struct ph_old_store store;
-    struct ph_error ignored = {0};
-    const bool is_other =
-        ph_old_store_open(&store, config, config->root->data_dir, NULL, &ignored) == PH_OK &&
-        ph_backup_identify(ph_channel_admin(store.side.channel)->db, identity, &ignored) == PH_OK &&
-        ph_backup_read_manifest(r->directory, r->generation, &manifest, &ignored) == PH_OK &&
-        strcmp(identity, ph_json_text_or_empty(manifest, "store")) != 0;
-    struct ph_error cause = {0};
-    if (ph_old_store_close(&store, &cause) != PH_OK) {
-        ph_terminal_printf(stderr, "posthouse: warning: %s\n", cause.text);
-    }
-    return is_other;
-}
-
 /* If data_dir has changed since the backup, the backup's configuration would abandon the site's store, with its newer mail and its
  * revocations. */
 static int check_moved(struct restore *r)
 {
     PH_LOCAL(ph_config_free)
-    struct ph_config *present = r->is_in_place ? ph_restore_present_config(r->call) : NULL;
+    struct ph_config *present =
+        r->is_in_place && !r->keeps_config ? ph_restore_present_config(r->call) : NULL;
     if (present == NULL || present->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA) {
         return PH_OK;
     }
@@ -300,7 +327,7 @@ static int check_moved(struct restore *r)
         }
         return PH_OK;
     }
-    return is_other_site(r, present)
+    return !r->is_own_site
                ? PH_OK
                : ph_fail(
                      &r->err, PH_ECONFLICT,
@@ -313,14 +340,8 @@ static int check_moved(struct restore *r)
 static int check_needs(struct restore *r)
 {
     PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
-    const struct ph_restore_end end = {.call = r->call,
-                                       .config = r->config,
-                                       .present = present,
-                                       .generation = r->generation,
-                                       .target = r->target,
-                                       .previous = r->has_old_store ? r->target : NULL,
-                                       .is_store_only = r->is_store_only};
-    return ph_restore_check_needs(&end, &r->err);
+    const struct ph_restore_end end = end_of(r, present, r->target, r->has_old_store ? r->target : NULL);
+    return ph_restore_check_needs(&end, r->is_own_site || r->config == NULL, &r->err);
 }
 
 /* With --accept-incomplete, run() has read the generation. */
@@ -364,7 +385,7 @@ static bool is_site_store(const struct restore *r, const struct ph_config *prese
 /* Once the store is current, nothing shows that a file without removed keys is old. So the file that stays is converted first. */
 static int convert_config(struct restore *r)
 {
-    if (r->is_in_place && !r->has_old_text) {
+    if (r->is_in_place && !r->keeps_config && !r->has_old_text) {
         ph_restore_report_saved(&r->conversion);
         return PH_OK;
     }
@@ -376,12 +397,51 @@ static int convert_config(struct restore *r)
     return ph_restore_convert_present(&r->conversion, has_sqlite ? r->target : NULL, &r->err);
 }
 
+static int end_restore(struct restore *r, const char *previous)
+{
+    PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
+    struct ph_restore_end end = end_of(r, present, r->target, previous);
+    const int result = ph_restore_end(&end, &r->err);
+    r->has_problems = end.has_problems;
+    r->has_present_key = end.has_present_key;
+    return result;
+}
+
+/* Lists what going back drops, and asks for the confirmation of a rollback. With --json, only a question needs the lines. */
+static int confirm(struct restore *r)
+{
+    const bool is_rollback = ph_cli_has(r->call, PH_CLI_ROLLBACK);
+    if (r->is_dry_run || !(is_rollback || (ph_cli_has(r->call, PH_CLI_NO_KEEP_REVOCATIONS) && !is_json(r)))) {
+        return PH_OK;
+    }
+    const bool asks = is_rollback && ph_input_consent(r->call) == PH_CONSENT_ASK;
+    FILE *out = r->out;
+    r->out = out == NULL && asks ? stderr : out;
+    r->is_dry_run = true;
+    int result = end_restore(r, r->has_old_store ? r->target : NULL);
+    result = result == PH_OK && is_rollback ? restore_site(r, false) : result;
+    r->is_dry_run = false;
+    r->is_listed = true;
+    r->out = out;
+    json_array_clear(json_object_get(r->report, "site_files"));
+    (void)fflush(stdout);
+    PH_TRY(result);
+    if (asks) {
+        fputs(
+            "A rollback drops everything that is newer than the backup. The previous store is only set aside.",
+            stderr);
+        return ph_input_continue(&r->err);
+    }
+    return is_rollback ? ph_input_require_yes(r->call, "restore --rollback", &r->err) : PH_OK;
+}
+
 static int unpack(struct restore *r)
 {
     PH_TRY(check_target(r));
     PH_TRY(check_moved(r));
     PH_TRY(check_needs(r));
     PH_TRY(check_generation(r));
+    PH_TRY(confirm(r));
     PH_TRY(convert_config(r));
     PH_TRY(make_target(r));
     PH_TRY(r->has_old_store ? set_aside(r) : PH_OK);
@@ -389,33 +449,20 @@ static int unpack(struct restore *r)
     return result != PH_OK && r->has_old_store ? put_back(r, result) : result;
 }
 
-static int end_restore(struct restore *r, bool is_resumed)
+/* An interrupted run may have added a part of the replaced stores, with other options. So the generation is then unpacked again. */
+static int resume(struct restore *r)
 {
-    struct ph_config *present = ph_restore_present_config(r->call);
-    const struct ph_restore_end end = {.call = r->call,
-                                       .config = r->config,
-                                       .present = present,
-                                       .key = r->key.master,
-                                       .generation = r->generation,
-                                       .target = r->target,
-                                       .previous = r->previous[0] == '\0' ? NULL : r->previous,
-                                       .is_resumed = is_resumed,
-                                       .report = r->report};
-    const int result = ph_restore_end(&end, &r->has_problems, &r->err);
-    ph_config_free(&present);
-    return result;
-}
-
-/* Lets the server accept the restored store. Returns false for a restore --to another directory: the site's own stays recorded. */
-static bool forget_store(const struct restore *r)
-{
-    PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
-    const bool is_site = is_site_store(r, present);
-    if (is_site) {
-        ph_store_record_forget(ph_cli_config_path(r->call),
-                               (r->config != NULL ? r->config : present)->root->data_dir);
+    bool is_discarded = false;
+    PH_TRY(check_backup_outside(r));
+    PH_TRY(confirm(r));
+    if (r->is_dry_run) {
+        return PH_OK;
     }
-    return is_site;
+    PH_TRY(ph_backup_is_unpacked(r->target, r->generation)
+               ? PH_OK
+               : ph_backup_mark_unfinished(r->target, r->generation, &r->err));
+    PH_TRY(ph_backup_discard_unpacked(r->target, &is_discarded, &r->err));
+    return is_discarded ? copy_generation(r) : PH_OK;
 }
 
 /* Records the restored store, so that the first start refuses any other. It is the last step, because the operator may put the
@@ -431,9 +478,11 @@ static void record_store(const struct restore *r)
     PH_LOCAL(ph_store_record_close) struct ph_store_record *record = ph_store_record_find(config);
     struct ph_side_store store = {0};
     struct ph_error err = {0};
+    ph_config_read_keys(config, NULL);
+    struct ph_master_key *key = r->has_present_key ? config->master_key : r->key.master;
     if (record != NULL &&
-        (ph_side_store_open(&store, &(struct ph_config){.root = config->root, .master_key = r->key.master},
-                            r->target, '\0', &err) != PH_OK ||
+        (ph_side_store_open(&store, &(struct ph_config){.root = config->root, .master_key = key}, r->target,
+                            '\0', &err) != PH_OK ||
          ph_store_record_replace(record, ph_channel_admin(store.channel)->db, config->root->data_dir, &err) !=
              PH_OK)) {
         ph_terminal_printf(
@@ -445,26 +494,25 @@ static void record_store(const struct restore *r)
 static int restore_embedded(struct restore *r)
 {
     PH_LOCAL(ph_restore_unlock) const int lock = ph_restore_lock(r->call, r->target);
-    /* After an interruption, only the steps that follow the unpacking may be left to do. */
     const bool is_resumed =
         ph_backup_is_unpacked(r->target, r->generation) || ph_backup_needs_release(r->target, r->generation);
-    int result = is_resumed ? PH_OK : unpack(r);
-    if (is_resumed && !r->is_dry_run && !ph_backup_is_unpacked(r->target, r->generation)) {
-        result = ph_backup_mark_unfinished(r->target, r->generation, &r->err);
-    }
+    int result = is_resumed ? resume(r) : unpack(r);
     if (result == PH_OK && !r->is_dry_run) {
         result = ph_cli_restore_release(r->target, r->generation, r->key.master, &r->conversion, &r->err);
         /* For a later restore on another machine. The backup may be read-only. */
         (void)!ph_issued_copy(r->target, r->directory, NULL);
     }
-    result = result == PH_OK ? end_restore(r, is_resumed) : result;
-    bool is_site = false;
-    if (result == PH_OK && !r->is_dry_run) {
-        is_site = forget_store(r);
-        result = ph_backup_mark_finished(r->target, &r->err);
-    }
-    /* After the store, because the configuration may name files in the data directory. */
+    result = result == PH_OK ? end_restore(r, r->previous[0] == '\0' ? NULL : r->previous) : result;
+    /* The configuration may name files in the data directory. And once the store is finished, the site's files count as its own. */
+    PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
+    const bool is_site = !r->is_dry_run && is_site_store(r, present);
     result = result == PH_OK ? restore_site(r, false) : result;
+    if (result == PH_OK &&
+        is_site) { /* after a restore --to another directory, the site's own store stays recorded */
+        ph_store_record_forget(ph_cli_config_path(r->call),
+                               (r->config != NULL ? r->config : present)->root->data_dir);
+    }
+    result = result == PH_OK && !r->is_dry_run ? ph_backup_mark_finished(r->target, &r->err) : result;
     if (result == PH_OK && is_site) {
         record_store(r);
     }
@@ -473,10 +521,11 @@ static int restore_embedded(struct restore *r)
 
 static int restore_cassandra(struct restore *r)
 {
-    if (ph_cli_has(r->call, PH_CLI_KEEP_REVOCATIONS) || ph_cli_has(r->call, PH_CLI_KEEP_NEWER_MAIL)) {
+    if (ph_cli_has(r->call, PH_CLI_KEEP_REVOCATIONS) || ph_cli_has(r->call, PH_CLI_KEEP_NEWER_MAIL) ||
+        ph_cli_has(r->call, PH_CLI_ROLLBACK)) {
         return ph_fail(
             &r->err, PH_EINVALID,
-            "--keep-revocations and --keep-newer-mail need SQLite: a restore into a keyspace replaces no store");
+            "--rollback, --keep-revocations and --keep-newer-mail need SQLite: a restore into a keyspace replaces no store");
     }
     PH_TRY(check_generation(r));
     PH_TRY(convert_config(r));
@@ -509,11 +558,11 @@ static int restore_cluster_config(struct restore *r)
     return EX_CONFIG;
 }
 
-/* A SQLite store comes back with the keys that it had, whatever the configuration says now. */
+/* Without the replaced store, a SQLite store comes back with the keys that it had. */
 static void warn_of_key(const struct restore *r)
 {
     struct ph_error cause = {0};
-    if (r->config == NULL || is_cassandra(r) || r->is_dry_run ||
+    if (r->config == NULL || is_cassandra(r) || r->is_dry_run || r->has_present_key ||
         ph_app_encryption_check_row(r->config, &r->key.row, &cause) == PH_OK) {
         return;
     }
@@ -569,6 +618,7 @@ static int run(struct restore *r)
     if (result != PH_OK) {
         return ph_cli_report(r->call, &r->err);
     }
+    r->is_own_site = r->target == NULL && ph_cli_has(r->call, PH_CLI_FORCE) && is_own_site(r);
     const int code = r->target == NULL ? choose_config(r) : EX_OK;
     if (code != EX_OK) {
         return code;
@@ -597,6 +647,7 @@ int ph_cli_restore_whole(const struct ph_cli_call *call)
         .directory = call->words[0],
         .is_dry_run = ph_cli_has(call, PH_CLI_DRY_RUN),
         .target = call->values[PH_CLI_TO],
+        .out = ph_cli_has(call, PH_CLI_JSON) ? NULL : stdout,
         .report = json_pack("{s:[]}", "site_files"),
     };
     r.conversion = (struct ph_restore_conversion){.call = call, .report = r.report};

@@ -35,6 +35,7 @@ struct opening {
     const char *unreadable; /* describes the last block that could not be read; NULL: none */
     const char *reference;  /* NULL: a damaged database is not salvaged */
     struct ph_sqlite_salvage salvage;
+    unsigned level;
     bool has_lost_commits;
     struct ph_arena arena;
     struct ph_error *err;
@@ -157,7 +158,7 @@ static int make_copy(struct opening *o, const struct ph_config *config)
     PH_TRY(o->reference != NULL ? ph_sqlite_salvage(o->to, o->reference, &o->salvage, o->err) : PH_OK);
     /* Only the first finding is kept, and one of this copy says more. */
     PH_TRY(o->unreadable == NULL && !o->salvage.is_damaged ? copy_file(o, PH_DAMAGE_FILE) : PH_OK);
-    PH_TRY(ph_app_upgrade_begin_copy(o->to, 0, o->err));
+    PH_TRY(ph_app_upgrade_begin_copy(o->to, o->level, o->err));
     PH_TRY(ph_sqlite_open(&options, &db, o->err));
     note_damage(o, db);
     return add_segments(o, db);
@@ -181,9 +182,16 @@ static int lock_store(struct opening *o, int *out_lock)
 int ph_old_store_open(struct ph_old_store *store, const struct ph_config *config, const char *directory,
                       const char *reference, struct ph_error *err)
 {
+    return ph_old_store_open_of_level(store, config, directory, reference, 0, err);
+}
+
+int ph_old_store_open_of_level(struct ph_old_store *store, const struct ph_config *config,
+                               const char *directory, const char *reference, unsigned level,
+                               struct ph_error *err)
+{
     *store = (struct ph_old_store){.lock = -1};
     char *absolute = realpath(directory, NULL);
-    struct opening o = {.from = absolute, .reference = reference, .err = err};
+    struct opening o = {.from = absolute, .reference = reference, .level = level, .err = err};
     if (absolute == NULL) {
         return fail_file(&o, "open", directory);
     }
@@ -199,6 +207,14 @@ int ph_old_store_open(struct ph_old_store *store, const struct ph_config *config
     store->directory = absolute;
     ph_arena_fini(&o.arena);
     return result;
+}
+
+const char *ph_old_store_lost_commits(const struct ph_old_store *store, struct ph_arena *arena)
+{
+    return ph_arena_printf(arena,
+                           "it has lost commits, whose mail is not recovered: run `posthouse check --repair "
+                           "--set data_dir=%s`, and deliver what is then in its directory lost/",
+                           store->directory);
 }
 
 int ph_old_store_close(struct ph_old_store *store, struct ph_error *err)

@@ -24,6 +24,12 @@ struct ph_old_store {
  * PH_EBUSY: a process has the store open. Call ph_old_store_close after an error too. */
 int ph_old_store_open(struct ph_old_store *store, const struct ph_config *config, const char *directory,
                       const char *reference, struct ph_error *err) PH_MUST_USE;
+/* LEVEL is as in struct ph_upgrade_origin, for a store that must be converted. */
+int ph_old_store_open_of_level(struct ph_old_store *store, const struct ph_config *config,
+                               const char *directory, const char *reference, unsigned level,
+                               struct ph_error *err) PH_MUST_USE;
+/* Returns what to do about has_lost_commits. */
+const char *ph_old_store_lost_commits(const struct ph_old_store *store, struct ph_arena *arena);
 /* Fails if the temporary files cannot be removed. */
 int ph_old_store_close(struct ph_old_store *store, struct ph_error *err) PH_MUST_USE;
 
