@@ -4,6 +4,8 @@ sources = files(
   'compare.c',
   'digest_count.c',
   'merge/digest.c',
+  'merge/inventory.c',
+  'merge/returned.c',
   'merge/tally.c',
   'export.c',
   'export_present.c',
@@ -113,6 +115,7 @@ unit_tests = files(
   'format/maildir_test.c',
   'format/mbox_test.c',
   'imap/remote_answer_test.c',
+  'merge/tally_test.c',
 )
 contract_tests = files(
   'import_store_contract_test.c',

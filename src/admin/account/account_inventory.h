@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The messages of one user in one store, with content digests, and their matching with those of another store. Threads: one. */
+/*
+ * migrate/merge/inventory.h for a store that may belong to a running server (admin/operations/mail/inventory.h).
+ * Threads: one. Blocking.
+ */
 #ifndef PH_ADMIN_ACCOUNT_INVENTORY_H
 #define PH_ADMIN_ACCOUNT_INVENTORY_H
 
 #include "admin/account/account_export.h"
-#include "base/array.h"
-#include "migrate/message_sink.h"
+#include "migrate/merge/inventory.h"
 
 /* A store that runs operations. */
 struct ph_admin_peer {
@@ -13,32 +15,26 @@ struct ph_admin_peer {
     void *ctx;
 };
 
-enum ph_inventory_match { PH_INVENTORY_UNMATCHED, PH_INVENTORY_SAME_MAILBOX, PH_INVENTORY_OTHER_MAILBOX };
-
-struct ph_inventory_message {
-    uint8_t digest[PH_DIGEST_BYTES];
-    int64_t mailbox_hash; /* of the name */
-    int64_t uidl_hash;    /* the UIDL is the message id unless the message was imported or restored */
-    size_t mailbox;       /* an index into the inventory's mailboxes */
+/* A copy as the content of those operations. Both ends are the same program on one machine. */
+struct ph_packed_copy {
+    struct ph_arrival arrival;
     uint64_t uid;
-    enum ph_inventory_match match;
+    uint64_t mailbox;
 };
 
-struct ph_inventory {
-    json_t *mailboxes;                              /* the items of "export mailboxes" */
-    PH_ARRAY(struct ph_inventory_message) messages; /* by mailbox and UID */
-    json_t *damaged;                                /* {mailbox, uid, error} for each unreadable message */
-};
+enum { PH_PACKED_DIGESTS_MAX = 256 };
 
-/* Fills a zeroed INVENTORY. Call ph_inventory_fini after an error too. */
-int ph_inventory_read(const struct ph_admin_peer *store, const char *user, struct ph_inventory *inventory,
-                      struct ph_error *err) PH_MUST_USE;
-/* The same for some ascending UIDS of MAILBOX, which has the form of an item of "export mailboxes". */
-int ph_inventory_read_some(const struct ph_admin_peer *store, const char *user, json_t *mailbox, json_t *uids,
-                           struct ph_inventory *inventory, struct ph_error *err) PH_MUST_USE;
-void ph_inventory_fini(struct ph_inventory *inventory);
+static inline struct ph_packed_copy ph_copy_pack(const struct ph_copy *copy)
+{
+    return (struct ph_packed_copy){{copy->id, copy->origin, copy->digest}, copy->uid, copy->mailbox};
+}
 
-/* Pairs messages with the same content, each at most once. It prefers pairs in the same mailbox, and then those with the same UIDL. */
-void ph_inventory_match(struct ph_inventory *one, struct ph_inventory *other);
+/* Like ph_inventory_read, without PH_INVENTORY_SALVAGE. */
+int ph_account_inventory_read(const struct ph_admin_peer *store, const char *user,
+                              struct ph_inventory *inventory, struct ph_error *err) PH_MUST_USE;
+/* Like ph_inventory_add_digests. */
+int ph_account_inventory_add_digests(const struct ph_admin_peer *store, const char *user,
+                                     const struct ph_inventory *inventory, struct ph_copy *copies,
+                                     size_t count, bool stores, struct ph_error *err) PH_MUST_USE;
 
 #endif

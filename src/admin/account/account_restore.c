@@ -15,12 +15,252 @@
 #include "migrate/import_wire.h"
 #include "migrate/store/baseline.h"
 
+#include "base/mem.h"
+#include <openssl/evp.h>
+enum ph_restore_listing_match {
+    PH_INVENTORY_UNMATCHED,
+    PH_INVENTORY_SAME_MAILBOX,
+    PH_INVENTORY_OTHER_MAILBOX
+};
+
+struct ph_restore_listing_message {
+    uint8_t digest[PH_DIGEST_BYTES];
+    int64_t mailbox_hash; /* of the name */
+    int64_t uidl_hash;    /* the UIDL is the message id unless the message was imported or restored */
+    size_t mailbox;       /* an index into the inventory's mailboxes */
+    uint64_t uid;
+    enum ph_restore_listing_match match;
+};
+
+struct ph_restore_listing {
+    json_t *mailboxes;                                    /* the items of "export mailboxes" */
+    PH_ARRAY(struct ph_restore_listing_message) messages; /* by mailbox and UID */
+    json_t *damaged; /* {mailbox, uid, error} for each unreadable message */
+};
+
+/* Fills a zeroed INVENTORY. Call ph_restore_listing_fini after an error too. */
+int ph_restore_listing_read(const struct ph_admin_peer *store, const char *user,
+                            struct ph_restore_listing *inventory, struct ph_error *err) PH_MUST_USE;
+/* The same for some ascending UIDS of MAILBOX, which has the form of an item of "export mailboxes". */
+int ph_restore_listing_read_some(const struct ph_admin_peer *store, const char *user, json_t *mailbox,
+                                 json_t *uids, struct ph_restore_listing *inventory,
+                                 struct ph_error *err) PH_MUST_USE;
+void ph_restore_listing_fini(struct ph_restore_listing *inventory);
+
+/* Pairs messages with the same content, each at most once. It prefers pairs in the same mailbox, and then those with the same UIDL. */
+void ph_restore_listing_match(struct ph_restore_listing *one, struct ph_restore_listing *other);
+
+/* ---- Reading ---- */
+
+struct reading {
+    struct ph_restore_listing *inventory;
+    EVP_MD_CTX *digest;
+    struct ph_restore_listing_message message;
+    bool is_in_message;
+};
+
+static void must(int result)
+{
+    if (result != 1) {
+        ph_out_of_memory();
+    }
+}
+
+static int64_t hash_of(const json_t *item, const char *key)
+{
+    return ph_import_origin(key, ph_bytes_str(json_string_value(json_object_get(item, key))));
+}
+
+static void end_message(struct reading *reading)
+{
+    if (reading->is_in_message) {
+        must(EVP_DigestFinal_ex(reading->digest, reading->message.digest, NULL));
+        ph_array_push(&reading->inventory->messages, reading->message);
+    }
+    reading->is_in_message = false;
+}
+
+static int take_listed(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)err;
+    struct reading *reading = ctx;
+    if (json_is_true(json_object_get(item, "is_taken_back"))) {
+        reading->is_in_message = false;
+        return PH_OK;
+    }
+    end_message(reading);
+    if (json_object_get(item, "error") != NULL) {
+        json_object_set_new(item, "mailbox", json_integer((json_int_t)reading->message.mailbox));
+        json_array_append(reading->inventory->damaged, item);
+        return PH_OK;
+    }
+    reading->message.uid = (uint64_t)json_integer_value(json_object_get(item, "uid"));
+    reading->message.uidl_hash = hash_of(item, "uidl");
+    reading->is_in_message = true;
+    must(EVP_DigestInit_ex(reading->digest, EVP_sha256(), NULL));
+    return PH_OK;
+}
+
+static int take_digest(void *ctx, struct ph_bytes content, struct ph_error *err)
+{
+    const struct reading *reading = ctx;
+    if (!reading->is_in_message) {
+        return ph_fail(err, PH_EBUG, "received message content outside a message");
+    }
+    must(EVP_DigestUpdate(reading->digest, content.ptr, content.len));
+    return PH_OK;
+}
+
+/* ONLY lists ascending UIDs; NULL: all messages. */
+static int read_mailbox(const struct ph_admin_peer *store, const char *user, json_t *only,
+                        struct reading *reading, struct ph_error *err)
+{
+    const struct ph_admin_sink sink = {reading, take_listed, take_digest};
+    const json_t *mailbox = json_array_get(reading->inventory->mailboxes, reading->message.mailbox);
+    reading->message.mailbox_hash = hash_of(mailbox, "name");
+    json_int_t after = only == NULL ? 0 : json_integer_value(json_array_get(only, 0)) - 1;
+    const json_int_t end =
+        only == NULL ? INT64_MAX : json_integer_value(json_array_get(only, json_array_size(only) - 1));
+    bool has_more = true;
+    int result = PH_OK;
+    while (result == PH_OK && has_more) {
+        json_t *answer = NULL;
+        json_t *arguments = json_pack("{s:s, s:O, s:I, s:O*}", "user", user, "mailbox",
+                                      json_object_get(mailbox, "name"), "after", after, "only", only);
+        if (only != NULL) { /* the caller notices a missing message */
+            json_object_set_new(arguments, "salvage", json_true());
+        }
+        result = store->ask(store->ctx, "export messages", arguments, NULL, &sink, &answer, err);
+        end_message(reading);
+        const json_int_t last = json_integer_value(json_object_get(answer, "last"));
+        has_more = json_is_true(json_object_get(answer, "more")) && last > after && last < end;
+        after = last;
+        json_decref(answer);
+    }
+    return result;
+}
+
+static int take_mailbox(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)err;
+    json_array_append(ctx, item);
+    return PH_OK;
+}
+
+int ph_restore_listing_read(const struct ph_admin_peer *store, const char *user,
+                            struct ph_restore_listing *inventory, struct ph_error *err)
+{
+    inventory->mailboxes = json_array();
+    inventory->damaged = json_array();
+    const struct ph_admin_sink sink = {inventory->mailboxes, take_mailbox, NULL};
+    struct reading reading = {.inventory = inventory, .digest = EVP_MD_CTX_new()};
+    json_t *answer = NULL;
+    must(reading.digest != NULL);
+    int result = store->ask(store->ctx, "export mailboxes", json_pack("{s:s}", "user", user), NULL, &sink,
+                            &answer, err);
+    json_decref(answer);
+    for (size_t i = 0; result == PH_OK && i < json_array_size(inventory->mailboxes); i++) {
+        reading.message.mailbox = i;
+        result = read_mailbox(store, user, NULL, &reading, err);
+    }
+    EVP_MD_CTX_free(reading.digest);
+    return result;
+}
+
+int ph_restore_listing_read_some(const struct ph_admin_peer *store, const char *user, json_t *mailbox,
+                                 json_t *uids, struct ph_restore_listing *inventory, struct ph_error *err)
+{
+    inventory->mailboxes = json_pack("[O]", mailbox);
+    inventory->damaged = json_array();
+    struct reading reading = {.inventory = inventory, .digest = EVP_MD_CTX_new()};
+    must(reading.digest != NULL);
+    const int result = read_mailbox(store, user, uids, &reading, err);
+    EVP_MD_CTX_free(reading.digest);
+    return result;
+}
+
+void ph_restore_listing_fini(struct ph_restore_listing *inventory)
+{
+    json_decref(inventory->mailboxes);
+    json_decref(inventory->damaged);
+    ph_array_fini(&inventory->messages);
+    *inventory = (struct ph_restore_listing){0};
+}
+
+/* ---- Matching ---- */
+
+enum { BY_MAILBOX = 1, BY_UIDL = 2 };
+
+struct candidate {
+    struct ph_restore_listing_message *message;
+    int64_t mailbox_hash; /* 0 where this pass ignores it, as the next */
+    int64_t uidl_hash;
+};
+
+static int compare_candidates(const void *a, const void *b)
+{
+    const struct candidate *left = a;
+    const struct candidate *right = b;
+    if (left->mailbox_hash != right->mailbox_hash) {
+        return left->mailbox_hash < right->mailbox_hash ? -1 : 1;
+    }
+    if (left->uidl_hash != right->uidl_hash) {
+        return left->uidl_hash < right->uidl_hash ? -1 : 1;
+    }
+    return memcmp(left->message->digest, right->message->digest, PH_DIGEST_BYTES);
+}
+
+static struct candidate *sort_unmatched(struct ph_restore_listing *inventory, unsigned criteria,
+                                        size_t *out_count)
+{
+    struct candidate *list = ph_alloc((inventory->messages.count + 1) * sizeof *list);
+    size_t count = 0;
+    for (size_t i = 0; i < inventory->messages.count; i++) {
+        struct ph_restore_listing_message *message = &inventory->messages.items[i];
+        if (message->match == PH_INVENTORY_UNMATCHED) {
+            list[count++] =
+                (struct candidate){message, (criteria & BY_MAILBOX) != 0 ? message->mailbox_hash : 0,
+                                   (criteria & BY_UIDL) != 0 ? message->uidl_hash : 0};
+        }
+    }
+    qsort(list, count, sizeof *list, compare_candidates);
+    *out_count = count;
+    return list;
+}
+
+static void match_by(struct ph_restore_listing *one, struct ph_restore_listing *other, unsigned criteria)
+{
+    const enum ph_restore_listing_match match =
+        (criteria & BY_MAILBOX) != 0 ? PH_INVENTORY_SAME_MAILBOX : PH_INVENTORY_OTHER_MAILBOX;
+    size_t left_count = 0;
+    size_t right_count = 0;
+    PH_LOCAL_HEAP struct candidate *left = sort_unmatched(one, criteria, &left_count);
+    PH_LOCAL_HEAP struct candidate *right = sort_unmatched(other, criteria, &right_count);
+    for (size_t i = 0, j = 0; i < left_count && j < right_count;) {
+        const int order = compare_candidates(&left[i], &right[j]);
+        if (order == 0) {
+            left[i].message->match = match;
+            right[j].message->match = match;
+        }
+        i += order <= 0 ? 1 : 0;
+        j += order >= 0 ? 1 : 0;
+    }
+}
+
+void ph_restore_listing_match(struct ph_restore_listing *one, struct ph_restore_listing *other)
+{
+    match_by(one, other, BY_MAILBOX | BY_UIDL);
+    match_by(one, other, BY_MAILBOX);
+    match_by(one, other, BY_UIDL);
+    match_by(one, other, 0);
+}
+
 enum { BATCH_MESSAGES = 128, BATCH_MEMORY = 1 << 21 };
 
 struct run {
     const struct ph_account_restore *restore;
-    struct ph_inventory backup;
-    struct ph_inventory live;
+    struct ph_restore_listing backup;
+    struct ph_restore_listing live;
     struct ph_import_target target;
     /* Makes the import keys new, so that a message can be restored again after another deletion. */
     uint8_t salt[16];
@@ -28,7 +268,7 @@ struct run {
     struct ph_import_folder folder;
     struct ph_account_restore_counts counts; /* of the mailbox */
     /* The missing messages of the mailbox that are not in a batch yet. */
-    PH_ARRAY(const struct ph_inventory_message *) missing;
+    PH_ARRAY(const struct ph_restore_listing_message *) missing;
     size_t next_missing;
     struct ph_spool batch;
     uint64_t batch_uids[BATCH_MESSAGES];
@@ -87,7 +327,7 @@ static int take_message(void *ctx, json_t *item, struct ph_error *err)
 {
     struct run *run = ctx;
     struct ph_export_message exported;
-    const struct ph_inventory_message *wanted =
+    const struct ph_restore_listing_message *wanted =
         run->next_missing < run->missing.count ? run->missing.items[run->next_missing] : NULL;
     if (wanted == NULL || run->batch_count == BATCH_MESSAGES ||
         ph_account_export_message(item, &exported, NULL) != PH_OK || exported.uid != wanted->uid) {
@@ -215,7 +455,7 @@ static void survey(struct run *run, size_t index, size_t first)
     run->next_missing = 0;
     for (size_t i = first; i < run->backup.messages.count && run->backup.messages.items[i].mailbox == index;
          i++) {
-        const struct ph_inventory_message *message = &run->backup.messages.items[i];
+        const struct ph_restore_listing_message *message = &run->backup.messages.items[i];
         run->counts.found++;
         run->counts.present += message->match == PH_INVENTORY_SAME_MAILBOX ? 1 : 0;
         run->counts.moved += message->match == PH_INVENTORY_OTHER_MAILBOX ? 1 : 0;
@@ -274,7 +514,6 @@ static struct ph_account_import import_of(const struct ph_account_restore *resto
     return (struct ph_account_import){
         .user = restore->user,
         .wants_verify = true,
-        .adds_copies = true,
         .restores = true,
         .ask = restore->live.ask,
         .ask_ctx = restore->live.ctx,
@@ -283,8 +522,8 @@ static struct ph_account_import import_of(const struct ph_account_restore *resto
 
 static void end_run(struct run *run)
 {
-    ph_inventory_fini(&run->backup);
-    ph_inventory_fini(&run->live);
+    ph_restore_listing_fini(&run->backup);
+    ph_restore_listing_fini(&run->live);
     ph_array_fini(&run->missing);
     ph_spool_fini(&run->batch);
 }
@@ -300,8 +539,8 @@ int ph_account_restore_part(const struct ph_account_restore *restore,
                       .folder.mailbox = ph_bytes_str(part->into)};
     memcpy(run.salt, part->origin.b, sizeof run.salt);
     ph_spool_init(&run.batch, restore->spool_directory, BATCH_MEMORY, INT64_MAX);
-    int result = ph_inventory_read_some(&restore->backup, restore->backup_user, part->mailbox, part->uids,
-                                        &run.backup, err);
+    int result = ph_restore_listing_read_some(&restore->backup, restore->backup_user, part->mailbox,
+                                              part->uids, &run.backup, err);
     if (result == PH_OK) {
         survey(&run, 0, 0);
         result = restore_mailbox(&run, 0, err);
@@ -319,13 +558,13 @@ int ph_account_restore(const struct ph_account_restore *restore, struct ph_error
                      ? PH_OK
                      : ph_fail(err, PH_EUNAVAILABLE, "cannot generate random bytes");
     if (result == PH_OK) {
-        result = ph_inventory_read(&restore->backup, restore->backup_user, &run.backup, err);
+        result = ph_restore_listing_read(&restore->backup, restore->backup_user, &run.backup, err);
     }
     if (result == PH_OK && !restore->is_user_missing) {
-        result = ph_inventory_read(&restore->live, restore->user, &run.live, err);
+        result = ph_restore_listing_read(&restore->live, restore->user, &run.live, err);
     }
     if (result == PH_OK) {
-        ph_inventory_match(&run.backup, &run.live);
+        ph_restore_listing_match(&run.backup, &run.live);
         result = restore_mailboxes(&run, err);
     }
     end_run(&run);

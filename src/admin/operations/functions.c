@@ -10,6 +10,7 @@
 #include "admin/operations/accounts/user_details.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/mail/import_setting.h"
+#include "admin/operations/mail/inventory.h"
 #include "admin/operations/mail/recover.h"
 #include "admin/operations/mail/search.h"
 #include "admin/operations/permission.h"

@@ -21,19 +21,21 @@ struct ph_merge_counts {
 
 struct ph_merge {
     const struct ph_admin *source; /* open in this process */
-    struct ph_admin_peer source_peer;
     struct ph_admin_peer live;
     struct ph_id account; /* in the source */
     const char *user;     /* the address in the live store */
     const char *mailbox;  /* only this one; NULL: all */
     bool is_dry;
     bool is_user_missing; /* in a dry run: the live store has no such user */
+    bool
+        needs_common_mailbox; /* PH_EDENIED if the live account has mailboxes, and none is one of the source */
     const char *spool_directory;
     /* NULL: the source is older, and mail that was deleted since returns, and leaves the vault. Otherwise the source is newer, and these
      * are the sorted keys of the messages that the live store has had (migrate/store/baseline.h). None of them returns, and the
      * source's vault is merged into the live one. */
     const struct ph_buf *baseline;
-    struct ph_buf *keys; /* gets the keys of the messages that the live store has now; may be NULL */
+    struct ph_buf
+        *keys; /* gets the keys that the baseline lacks of what the live store has had; may be NULL */
     void *ctx;
     void (*mailbox_done)(void *ctx, const char *user, const char *name, const struct ph_merge_counts *counts);
     void (*problem)(void *ctx, const char *where, const char *text);
@@ -41,7 +43,9 @@ struct ph_merge {
 
 /* PH_ENOTFOUND: the user or the mailbox. */
 int ph_merge_account(const struct ph_merge *merge, struct ph_error *err) PH_MUST_USE;
-/* The same for each account of the source whose id is current in LIVE, which is open in this process. MERGE names no account. */
+/* Counts the messages of the source's account that the baseline lacks. It does not use the live store. */
+int ph_merge_count_new(const struct ph_merge *merge, size_t *out_count, struct ph_error *err) PH_MUST_USE;
+/* Runs ph_merge_account for each account of the source whose id is current in LIVE, which is open in this process. MERGE names no account. */
 int ph_merge_site(const struct ph_merge *merge, const struct ph_admin *live,
                   struct ph_error *err) PH_MUST_USE;
 

@@ -311,8 +311,7 @@ struct picked {
     /* Which: */
     bool (*test)(const struct ph_vault_item *item, const void *ctx); /* NULL: by the rest */
     const void *test_ctx;
-    const struct ph_uuid *ids;   /* NULL: by the time */
-    const struct ph_bytes *from; /* the mailbox of each; NULL: any */
+    const struct ph_uuid *ids; /* NULL: by the time */
     size_t id_count;
     int64_t before_ms;
     struct ph_trusted_date date;
@@ -327,8 +326,7 @@ static bool is_wanted(const struct picked *picked, const struct ph_vault_item *i
         return ph_trusted_stamp_ms(&picked->date, item->deleted_ms) < picked->before_ms;
     }
     for (size_t i = 0; i < picked->id_count; i++) {
-        if (ph_uuid_eq(&picked->ids[i], &item->id) &&
-            (picked->from == NULL || ph_bytes_eq(picked->from[i], item->mailbox))) {
+        if (ph_uuid_eq(&picked->ids[i], &item->id)) {
             return true;
         }
     }
@@ -420,38 +418,22 @@ static int restore_some(const struct ph_mailbox *vault, const struct ph_uuid *id
     return result;
 }
 
-static int restore_picked(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
-                          struct picked *picked, struct ph_bytes to, size_t *out_count, struct ph_error *err)
-{
-    struct restoring restoring = {mailboxes, {.is_administrator = true, .by = by}, user, to, 0};
-    ph_arena_init(&picked->arena, 0);
-    /* A hold keeps restored messages in the vault. Only a caller who names them gets them again. */
-    int result = picked->ids != NULL
-                     ? ph_vault_list(mailboxes, user, pick, picked, err)
-                     : ph_vault_list_for_user(mailboxes, user, ANY_AGE_DAYS, pick, picked, err);
-    if (result == PH_OK) {
-        result = use_picked(mailboxes, user, picked, restore_some, &restoring, err);
-    }
-    *out_count = restoring.count;
-    free(picked->list);
-    ph_arena_fini(&picked->arena);
-    return result;
-}
-
 int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
-                     const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
+                     ph_vault_test *test, const void *ctx, bool are_named, struct ph_bytes to,
                      size_t *out_count, struct ph_error *err)
 {
-    struct picked picked = {.ids = ids, .from = from, .id_count = count};
-    return restore_picked(mailboxes, by, user, &picked, to, out_count, err);
-}
-
-int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
-                        bool (*test)(const struct ph_vault_item *item, const void *ctx), const void *ctx,
-                        struct ph_bytes to, size_t *out_count, struct ph_error *err)
-{
+    struct restoring restoring = {mailboxes, {.is_administrator = true, .by = by}, user, to, 0};
     struct picked picked = {.test = test, .test_ctx = ctx};
-    return restore_picked(mailboxes, by, user, &picked, to, out_count, err);
+    ph_arena_init(&picked.arena, 0);
+    int result = are_named ? ph_vault_list(mailboxes, user, pick, &picked, err)
+                           : ph_vault_list_for_user(mailboxes, user, ANY_AGE_DAYS, pick, &picked, err);
+    if (result == PH_OK) {
+        result = use_picked(mailboxes, user, &picked, restore_some, &restoring, err);
+    }
+    *out_count = restoring.count;
+    free(picked.list);
+    ph_arena_fini(&picked.arena);
+    return result;
 }
 
 int ph_vault_expunge(const struct ph_mailbox *vault, const struct ph_uuid *ids, size_t count, void *ctx,

@@ -60,17 +60,14 @@ int ph_vault_list_for_user(struct ph_mailboxes *mailboxes, struct ph_id user, un
                            int (*each)(const struct ph_vault_item *item, void *ctx), void *ctx,
                            struct ph_error *err) PH_MUST_USE;
 
-/* Puts messages back: into mailbox TO, or with an empty TO each into the one that it was deleted from; both are made where they are
- * missing. FROM: for each of IDS the mailbox whose deletion of it is meant; NULL: all. They leave the vault unless they are held.
- * *OUT_COUNT: those that are back. */
-int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
-                     const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
-                     size_t *out_count, struct ph_error *err) PH_MUST_USE;
+typedef bool ph_vault_test(const struct ph_vault_item *item, const void *ctx);
 
-/* The same for the messages that TEST accepts. */
-int ph_vault_restore_if(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
-                        bool (*test)(const struct ph_vault_item *item, const void *ctx), const void *ctx,
-                        struct ph_bytes to, size_t *out_count, struct ph_error *err) PH_MUST_USE;
+/* Puts the messages that TEST accepts back: into mailbox TO, or with an empty TO each into the one that it was deleted from; both are made
+ * where they are missing. They leave the vault unless they are held. A held message that was restored before is tested only if
+ * ARE_NAMED. *OUT_COUNT: those that are back. */
+int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_id user,
+                     ph_vault_test *test, const void *ctx, bool are_named, struct ph_bytes to,
+                     size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
 /* Deletes messages of the vault for good. *OUT_COUNT: those that were there. Fails as ph_holds_check_free does if there are any. */
 int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_id user, const struct ph_uuid *ids,

@@ -10,6 +10,7 @@
 #include "db/evidence.h"
 #include "db/trusted_date.h"
 #include "mailbox/separator.h"
+#include "migrate/merge/returned.h"
 #include "mime/address.h"
 #include "mime/header.h"
 
@@ -21,6 +22,11 @@ struct search {
     struct ph_bytes text;
     struct ph_bytes mailbox;    /* that a message was deleted from */
     struct ph_time_range range; /* of its deletion */
+    /* Instead of those, if there are any. */
+    struct ph_uuid *ids;
+    struct ph_bytes *origins; /* the mailbox of each; NULL: any */
+    size_t id_count;
+    struct ph_returned returned;
 };
 
 static bool has_argument(const struct ph_operation *op, const char *key)
@@ -48,9 +54,15 @@ static int read_selection(struct ph_operation *op, struct search *search)
 static bool is_selected(const struct ph_vault_item *item, const void *ctx)
 {
     const struct search *search = ctx;
+    for (size_t i = 0; i < search->id_count; i++) {
+        if (ph_uuid_eq(&search->ids[i], &item->id) &&
+            (search->origins == NULL || ph_bytes_eq(search->origins[i], item->mailbox))) {
+            return true;
+        }
+    }
     const uint64_t deleted_us = item->deleted_ms > 0 ? (uint64_t)item->deleted_ms * 1000 : 0;
-    return deleted_us >= search->range.since_us && deleted_us < search->range.until_us &&
-           ph_search_is_in_mailbox(search->mailbox, item->mailbox);
+    return search->ids == NULL && deleted_us >= search->range.since_us &&
+           deleted_us < search->range.until_us && ph_search_is_in_mailbox(search->mailbox, item->mailbox);
 }
 
 static bool has_text(struct ph_bytes where, struct ph_bytes text)
@@ -152,66 +164,66 @@ static int take_origins(struct ph_operation *op, size_t count, struct ph_bytes *
     return PH_OK;
 }
 
-static void report_restored(struct ph_operation *op, size_t restored, size_t count)
+static bool is_missing(const struct ph_vault_item *item, const void *ctx)
 {
-    const struct ph_op_progress progress = {
-        .done = restored, .of = count, .figures = json_pack("{s:I}", "restored", (json_int_t)restored)};
-    ph_op_arrived(op, &progress);
+    const struct search *search = ctx;
+    return is_selected(item, search) && !ph_returned_has(&search->returned, item);
 }
 
-static int restore_selected(struct ph_operation *op)
+static int restore(struct ph_operation *op, struct ph_id user, struct search *search, struct ph_bytes to)
+{
+    struct ph_mailboxes *mailboxes = op->admin->mailboxes;
+    const size_t count = search->id_count;
+    size_t restored = 0;
+    PH_TRY(ph_returned_find(mailboxes, user, is_selected, search, &search->returned, op->err));
+    size_t present = search->returned.count;
+    for (size_t i = 0; i < count; i++) {
+        present += ph_returned_has_left(&search->returned, &search->ids[i]) ? 1 : 0;
+    }
+    const int result = ph_vault_restore(mailboxes, op->request->by, user, is_missing, search, count > 0, to,
+                                        &restored, op->err);
+    json_object_set_new(op->result, "restored", json_integer((json_int_t)restored));
+    PH_TRY(result);
+    ph_op_arrived(op,
+                  &(struct ph_op_progress){.done = restored,
+                                           .of = count > 0 ? count : restored,
+                                           .figures = json_pack("{s:I}", "restored", (json_int_t)restored)});
+    if (present > 0) {
+        json_object_set_new(op->result, "present", json_integer((json_int_t)present));
+        ph_op_warn(op, ph_arena_printf(&op->arena,
+                                       "skipped %zu message%s that a restore or an import has brought back",
+                                       present, present == 1 ? "" : "s"));
+    }
+    if (restored + present < count) {
+        return ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages are no longer in the vault",
+                       count - restored - present, count);
+    }
+    if (restored + present == 0 && search->returned.newest_us <= search->range.since_us) {
+        return ph_fail(op->err, PH_ENOTFOUND, "no deleted message matches");
+    }
+    if (restored + present == 0) {
+        ph_op_warn(
+            op,
+            "no deleted message matches: mail that a restore or an import has brought back has left the vault");
+    }
+    return PH_OK;
+}
+
+static int read_and_restore(struct ph_operation *op, bool has_ids)
 {
     struct ph_id user;
     struct ph_bytes to = {0};
     struct search search = {.op = op};
-    size_t restored = 0;
-    int result = ph_op_user(op, &user);
-    result = result == PH_OK ? read_selection(op, &search) : result;
-    result = result == PH_OK ? ph_op_mailbox_name(op, "into", "", &to) : result;
-    if (result != PH_OK || op->is_rehearsal) {
-        return result;
+    PH_TRY(ph_op_user(op, &user));
+    PH_TRY(has_ids ? PH_OK : read_selection(op, &search));
+    PH_TRY(ph_op_mailbox_name(op, has_ids && !has_argument(op, "into") ? "mailbox" : "into", "", &to));
+    PH_TRY(has_ids ? ph_op_ids(op, "id", IDS_MAX, &search.ids, &search.id_count) : PH_OK);
+    PH_TRY(has_ids ? take_origins(op, search.id_count, &search.origins) : PH_OK);
+    if (op->is_rehearsal) {
+        return PH_OK;
     }
-    result = ph_vault_restore_if(op->admin->mailboxes, op->request->by, user, is_selected, &search, to,
-                                 &restored, op->err);
-    if (result == PH_OK) {
-        report_restored(op, restored, restored);
-    }
-    json_object_set_new(op->result, "restored", json_integer((json_int_t)restored));
-    return result == PH_OK && restored == 0 ? ph_fail(op->err, PH_ENOTFOUND, "no deleted message matches")
-                                            : result;
-}
-
-static int restore_by_ids(struct ph_operation *op)
-{
-    struct ph_id user;
-    struct ph_bytes to = {0};
-    struct ph_uuid *ids = NULL;
-    size_t count = 0;
-    struct ph_bytes *origins = NULL;
-    size_t restored = 0;
-    int result = ph_op_user(op, &user);
-    if (result == PH_OK) {
-        result = ph_op_mailbox_name(op, has_argument(op, "into") ? "into" : "mailbox", "", &to);
-    }
-    if (result == PH_OK) {
-        result = ph_op_ids(op, "id", IDS_MAX, &ids, &count);
-    }
-    if (result == PH_OK) {
-        result = take_origins(op, count, &origins);
-    }
-    if (result != PH_OK || op->is_rehearsal) {
-        return result;
-    }
-    result = ph_vault_restore(op->admin->mailboxes, op->request->by, user, ids, origins, count, to, &restored,
-                              op->err);
-    if (result == PH_OK) {
-        report_restored(op, restored, count);
-    }
-    if (result == PH_OK && restored < count) {
-        result = ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages are no longer in the vault",
-                         count - restored, count);
-    }
-    json_object_set_new(op->result, "restored", json_integer((json_int_t)restored));
+    const int result = restore(op, user, &search, to);
+    ph_returned_fini(&search.returned);
     return result;
 }
 
@@ -226,7 +238,7 @@ int ph_op_deleted_restore(struct ph_operation *op)
                        "deleted restore: with ids, --mailbox is the same as --into; give only one");
     }
     struct ph_accounts *accounts = op->admin->accounts;
-    const int result = has_ids ? restore_by_ids(op) : restore_selected(op);
+    const int result = read_and_restore(op, has_ids);
     if (result == PH_OK && ph_deputies_of(accounts, op->user, &op->arena) != NULL) {
         ph_op_warn(
             op, "a mailbox that was created again is hidden from the user's deputies: see `mailbox rights`");
