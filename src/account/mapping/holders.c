@@ -406,6 +406,7 @@ int ph_mappings_rename(struct ph_accounts *accounts, struct ph_id id, struct ph_
     PH_TRY(keeps_old_address
                ? add_everywhere(accounts, successor, ph_mapping_text(PH_MAPPING_ALIAS, id.text, &arena), err)
                : PH_OK);
+    PH_TRY(ph_withdrawn_note_holder(accounts, id, err));
     PH_TRY(ph_id_rename(accounts, id, to, successor, err));
     if (ph_account_state_get(accounts->states, PH_ACCOUNT_ATTACHED, id.text, NULL, NULL)) {
         struct ph_id user = PH_NO_ID;

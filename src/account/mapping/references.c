@@ -8,6 +8,7 @@
 #include "account/listing.h"
 #include "account/mapping/mappings-private.h"
 #include "account/user_name.h"
+#include "account/withdrawn.h"
 #include "base/local.h"
 #include "db/statement_ids.h"
 
@@ -303,6 +304,7 @@ int ph_forward_remove_lone_copy(struct ph_accounts *accounts, const struct ph_ma
 
 int ph_reference_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
 {
+    PH_TRY(ph_withdrawn_note_mapping(accounts, mapping, err));
     const int result = ph_mapping_remove(accounts, mapping, err);
     PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
     return mapping->type == PH_MAPPING_FORWARD ? ph_forward_remove_lone_copy(accounts, mapping, err) : PH_OK;

@@ -37,7 +37,7 @@ int ph_references_find_domain_aliases(struct ph_accounts *accounts, struct ph_by
 int ph_forwards_list_held(struct ph_accounts *accounts, struct ph_id user,
                           int (*each)(const struct ph_mapping *forward, struct ph_bytes item, void *ctx),
                           void *ctx, struct ph_error *err) PH_MUST_USE;
-/* Removes MAPPING unless it is gone. A forward that is left with only its user's own copy goes too. */
+/* Removes MAPPING unless it is gone, and notes that (account/withdrawn.h). A forward that is left with only its user's own copy goes too. */
 int ph_reference_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                         struct ph_error *err) PH_MUST_USE;
 /* Removes the forward of the source of MAPPING to itself, if it has no other. */

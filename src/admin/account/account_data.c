@@ -5,6 +5,7 @@
 #include "account/mapping/james_mappings.h"
 #include "account/records.h"
 #include "account/unclaimed.h"
+#include "account/withdrawn.h"
 #include "admin/account/account_authors.h"
 #include "admin/account/interrupted.h"
 #include "admin/account/rule_types.h"
@@ -221,6 +222,9 @@ int ph_account_clear(const struct ph_account_job *job, enum ph_account_event eve
 {
     struct ph_kind_run run = run_of(job, event);
     struct ph_kind_steps steps;
+    PH_LOCAL(ph_withdrawn_end_cause)
+    const struct ph_withdrawal_cause outer = ph_withdrawn_begin_cause(
+        (struct ph_withdrawal_cause){event == PH_ACCOUNT_REMOVE ? job->user : PH_NO_ID});
     /* The lists leave out what the new epoch has ended, so they come first. A failure of theirs does not prevent it. */
     const int listed = list_members(&run, out);
     if (event == PH_ACCOUNT_LOCKDOWN && !job->is_dry_run) {
@@ -254,6 +258,11 @@ static int remove_account(const struct ph_account_job *job, json_t *out, bool is
         return PH_OK;
     }
     PH_TRY(is_reused ? ph_account_clear_kind(&everywhere, PH_RECORD_OIDC_SUBJECT) : PH_OK);
+    PH_LOCAL(ph_withdrawn_end_cause)
+    const struct ph_withdrawal_cause outer =
+        ph_withdrawn_begin_cause((struct ph_withdrawal_cause){job->user});
+    const struct ph_granted user = {PH_RECORD_USER, ph_user_name(accounts, job->user)};
+    PH_TRY(ph_user_is_current(accounts, job->user) ? ph_withdrawn_note(accounts, &user, job->err) : PH_OK);
     PH_TRY(ph_id_retire(accounts, job->user, job->err));
     const int result = ph_user_remove(accounts, job->user, job->err);
     ph_auth_forget(job->admin->auth, job->user);

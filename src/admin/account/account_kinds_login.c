@@ -8,7 +8,6 @@
 #include "admin/account/account_items.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/account/links.h"
-#include "admin/account/withdrawn.h"
 #include "admin/core/operations-private.h"
 #include "admin/core/time_range.h"
 #include "auth/access.h"
@@ -322,15 +321,12 @@ static int add_held_forward(const struct ph_mapping *forward, struct ph_bytes it
     return add_forward(forward, ctx);
 }
 
-/* The notes have the time of the last lockdown, by which a file's line is known to be older than that. */
 static int remove_forwards(struct ph_kind_run *run)
 {
-    const uint64_t epoch = ph_epoch_of(ph_accounts_states(run->admin->accounts), run->user);
     PH_LOCAL(forwards_fini) struct forwards forwards = {.run = run};
     PH_TRY(read_forwards(&forwards));
     PH_TRY(ph_forwards_list_held(run->admin->accounts, run->user, add_held_forward, &forwards, run->err));
     for (size_t i = 0; i < forwards.list.count; i++) {
-        PH_TRY(ph_withdrawn_note_mapping_at(run->admin, &forwards.list.items[i], epoch, run->err));
         PH_TRY(ph_reference_remove(run->admin->accounts, &forwards.list.items[i], run->err));
     }
     return PH_OK;
@@ -371,23 +367,12 @@ static int list_references(struct ph_kind_run *run)
     return PH_OK;
 }
 
-/* `apply` must take a user's old address for that of a removed user, so the note of its end as an alias is backdated. */
-static int remove_reference(struct ph_kind_run *run, const struct ph_mapping *mapping)
-{
-    struct ph_accounts *accounts = run->admin->accounts;
-    const struct ph_id previous = ph_address_row(ph_accounts_states(accounts), mapping->source).previous;
-    const struct ph_granted alias = {PH_RECORD_ALIASES, mapping->source, PH_BYTES(""), .withdrawn_us = 1};
-    PH_TRY(ph_reference_remove(accounts, mapping, run->err));
-    return ph_id_eq(previous, run->user) ? ph_withdrawn_note(accounts, &alias, run->err) : PH_OK;
-}
-
 static int remove_references(struct ph_kind_run *run)
 {
     PH_TRY(find_references(run));
     for (const struct ph_reference *at = run->references; at != NULL; at = at->next) {
         if (is_of_member(run, &at->mapping)) {
-            PH_TRY(ph_withdrawn_note_mapping(run->admin, &at->mapping, run->err));
-            PH_TRY(remove_reference(run, &at->mapping));
+            PH_TRY(ph_reference_remove(run->admin->accounts, &at->mapping, run->err));
         }
     }
     return PH_OK;

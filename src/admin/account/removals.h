@@ -10,7 +10,7 @@
 
 #include "admin/account/rule_types.h"
 
-/* An item that the store lacks: a user, a domain, a mapping, a share or a rule. */
+/* An item that the store lacks: a user, a domain, a mapping, a rule, or the shares of an owner with a grantee. */
 struct ph_offer {
     int kind; /* of account/records.def */
     const char *names
@@ -19,11 +19,13 @@ struct ph_offer {
         as_of_us; /* when the source had it; an earlier removal does not count. 0: unknown, as for a file */
     /* The removed user or domain that the command names, or NULL. It returns with what ended only because it was removed. */
     const char *returning;
+    bool is_stored; /* the store has this rule, with another value */
 };
 
 struct ph_objection {
-    const char *reason;  /* such as "it was removed"; NULL: the item may be added */
-    const char *command; /* that adds it again, such as "forward add" */
+    const char *reason;     /* such as "it was removed"; NULL: the item may be added */
+    const char *command;    /* that adds it again, such as "alias add" */
+    const char *renamed_to; /* if that is the reason: the present address of the user whom a file names */
 };
 
 /* Texts are in ARENA. */

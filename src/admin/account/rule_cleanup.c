@@ -39,8 +39,7 @@ struct ph_rule *ph_rules_with(const struct ph_rule_job *job, enum ph_account_sta
 
 static int drop(const struct ph_rule_job *job, enum ph_account_state kind, const struct ph_rule *rule)
 {
-    return ph_rule_set(job->admin->accounts, kind,
-                       &(struct ph_rule){rule->subject, rule->key, .value = PH_BYTES("")}, job->err);
+    return ph_rule_change(job, kind, &(struct ph_rule){rule->subject, rule->key, .value = PH_BYTES("")});
 }
 
 /* The placeholder comes first and is judged last, so neither an interruption nor a concurrent removal opens the group. */
@@ -55,14 +54,14 @@ static int drop_poster(const struct ph_rule_job *job, const struct ph_rule *rule
     while (other != NULL && ph_rule_is_removed(job, other->key)) {
         other = other->next;
     }
-    return other != NULL ? drop(job, PH_RULE_POSTER, &placeholder) : PH_OK;
+    placeholder.value = PH_BYTES("");
+    return other != NULL ? ph_rule_set(job->admin->accounts, PH_RULE_POSTER, &placeholder, job->err) : PH_OK;
 }
 
 int ph_rules_drop(const struct ph_rule_job *job, enum ph_account_state kind, enum ph_rule_part part,
                   const struct ph_rule *rules)
 {
     for (; rules != NULL; rules = rules->next) {
-        PH_TRY(ph_withdrawn_note_rule(job, kind, rules));
         PH_TRY(kind == PH_RULE_POSTER && part == PH_RULE_KEY ? drop_poster(job, rules)
                                                              : drop(job, kind, rules));
     }

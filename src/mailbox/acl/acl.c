@@ -173,6 +173,14 @@ static int set_once(const struct setting *setting, struct ph_error *err)
     if (result == PH_OK && (!setting->is_copy || (rights & ~had) == 0)) {
         result = approve(setting->mailboxes, setting->owner, mailbox, setting->identifier, rights, err);
     }
+    if (result == PH_OK && setting->mailboxes->accounts != NULL &&
+        ((ph_rights_of_row(was) & ~rights) != 0 || setting->may_be_coming)) {
+        struct ph_granted share = {
+            PH_RECORD_SHARES, ph_owner_address(setting->mailboxes, setting->owner),
+            ph_acl_entry_of(setting->mailboxes, setting->identifier, &arena).identifier};
+        (void)ph_acl_is_group(share.key, &share.key);
+        result = ph_withdrawn_note(setting->mailboxes->accounts, &share, err);
+    }
     struct ph_account_states *states = ph_mailboxes_account_states(setting->mailboxes);
     const struct makers makers = plan_makers(setting, &reading, had, rights, &arena);
     result = result == PH_OK ? ph_makers_set(states, makers.name, makers.during, err) : result;
@@ -306,13 +314,6 @@ static int apply_setting(struct setting *setting, const struct ph_access *access
     if (shares) {
         PH_TRY(ph_subscription_grant(mailboxes, access,
                                      &(struct ph_mailbox){.id = setting->row.id, .user = user}, true, err));
-    }
-    if ((how == PH_ACL_REMOVE || (how != PH_ACL_ADD && (setting->rights & PH_RIGHT_READ) == 0)) &&
-        ph_acl_is_shared_account(mailboxes, user)) {
-        struct ph_granted share = {PH_RECORD_SHARES, ph_owner_address(mailboxes, user),
-                                   ph_acl_entry_of(mailboxes, setting->identifier, arena).identifier};
-        (void)ph_acl_is_group(share.key, &share.key);
-        return ph_withdrawn_note(mailboxes->accounts, &share, err);
     }
     return PH_OK;
 }

@@ -8,7 +8,6 @@
 #include "account/mapping/groups.h"
 #include "account/mapping/references.h"
 #include "admin/account/rule_cleanup.h"
-#include "admin/account/withdrawn.h"
 #include "admin/core/redaction.h"
 #include "admin/core/rights.h"
 #include "admin/operations/accounts/rename_changes.h"
@@ -263,7 +262,6 @@ static int end_item(struct ph_operation *op, const struct ph_access_item *item)
     }
     const struct ph_mapping mapping = {ph_bytes_str(item->detail), ph_bytes_str(item->party),
                                        (enum ph_mapping_type)item->number};
-    PH_TRY(ph_withdrawn_note_mapping(op->admin, &mapping, op->err));
     return ph_reference_remove(op->admin->accounts, &mapping, op->err);
 }
 

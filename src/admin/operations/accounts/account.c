@@ -283,14 +283,12 @@ int ph_op_alias_remove(struct ph_operation *op)
                          ph_address_canonical(mapping.source, &op->arena, &address, NULL) == PH_OK;
     const struct ph_id source = may_end ? ph_user_id(accounts, address) : PH_NO_ID;
     PH_TRY(may_end ? ph_references_find_exact(accounts, source, &op->arena, &references, op->err) : PH_OK);
-    uint64_t held_us = 0;
-    PH_TRY(ph_forward_find_lockdown(op->admin, &mapping, 0, &held_us, op->err));
     const int result = ph_mapping_remove(accounts, &mapping, op->err);
     if (result == PH_ENOTFOUND) {
         explain_missing(op, &mapping);
     }
     PH_TRY(result);
-    PH_TRY(ph_withdrawn_note_mapping_at(op->admin, &mapping, held_us, op->err));
+    PH_TRY(ph_withdrawn_note_mapping(accounts, &mapping, op->err));
     PH_TRY(ph_forward_note_author(accounts, &mapping, PH_AUTHOR_SITE, &op->arena, op->err));
     warn_of_ended(op, ph_user_is_current(accounts, source) ? NULL : references);
     return may_end ? ph_op_forget_rules(op, ph_rules_forget_group, address) : PH_OK;

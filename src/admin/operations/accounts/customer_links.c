@@ -181,9 +181,7 @@ int ph_customer_links_note_held(struct ph_operation *op, struct ph_bytes domain,
                                item->number == PH_RIGHT_READ && strcmp(item->detail, "INBOX") == 0;
         if ((granted.kind == PH_RECORD_FORWARDS || is_member) &&
             ph_bytes_eq(ph_domain_of(granted.subject), domain)) {
-            const struct ph_granted own_copy = {granted.kind, granted.subject, granted.subject};
             PH_TRY(ph_withdrawn_note(op->admin->accounts, &granted, op->err));
-            PH_TRY(is_member ? PH_OK : ph_withdrawn_note(op->admin->accounts, &own_copy, op->err));
         }
     }
     return PH_OK;

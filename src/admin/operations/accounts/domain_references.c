@@ -9,6 +9,7 @@
 #include "account/domain_settings.h"
 #include "account/listing.h"
 #include "account/mapping/james_mappings.h"
+#include "account/mapping/references.h"
 #include "account/user_name.h"
 #include "base/local.h"
 #include "delivery/policy/policy.h"
@@ -123,8 +124,7 @@ int ph_domain_references_end_domain_aliases(const struct ph_domain_references *r
         if (at->is_removed && at->target[0] == '@' && !is_inside(references, at->source)) {
             const struct ph_mapping alias = {
                 .type = at->type, .source = ph_bytes_str(at->source), .target = ph_bytes_str(at->target)};
-            const int result = ph_mapping_remove(op->admin->accounts, &alias, op->err);
-            PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
+            PH_TRY(ph_reference_remove(op->admin->accounts, &alias, op->err));
         }
     }
     return PH_OK;

@@ -9,6 +9,7 @@
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "account/holds.h"
+#include "account/withdrawn.h"
 #include "admin/account/domain_move.h"
 #include "admin/operations/accounts/customer.h"
 #include "admin/operations/accounts/customer_links.h"
@@ -278,6 +279,9 @@ static int remove_domain(struct removal *r, const struct ph_domain_references *r
 {
     struct ph_operation *op = r->op;
     struct ph_accounts *accounts = op->admin->accounts;
+    PH_LOCAL(ph_withdrawn_end_cause)
+    const struct ph_withdrawal_cause outer =
+        ph_withdrawn_begin_cause((struct ph_withdrawal_cause){.domain = r->domain});
     PH_TRY(ph_domain_set_suspended(accounts, r->domain, true, op->err));
     PH_TRY(remove_users(r));
     PH_TRY(ph_domain_move_forget(accounts, r->domain, op->err));

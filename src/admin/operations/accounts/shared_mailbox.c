@@ -3,7 +3,7 @@
 #include "account/domain_settings.h"
 #include "account/mapping/groups.h"
 #include "account/old_names.h"
-#include "account/withdrawn.h"
+#include "admin/account/withdrawn.h"
 #include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
@@ -208,8 +208,7 @@ int ph_op_shared_mailbox_revoke(struct ph_operation *op)
     const struct ph_rule rule = {ph_term_account(user, &op->arena), grantee.term, PH_BYTES("")};
     bool had_access = ph_rule_get(accounts, PH_RULE_SEND_AS, rule.subject, rule.key, &op->arena).len > 0;
     if (had_access) {
-        PH_TRY(ph_withdrawn_note(accounts, &(struct ph_granted){PH_RULE_SEND_AS, address, name}, op->err));
-        PH_TRY(ph_rule_set(accounts, PH_RULE_SEND_AS, &rule, op->err));
+        PH_TRY(ph_rule_change(&(struct ph_rule_job){op->admin, &op->arena, op->err}, PH_RULE_SEND_AS, &rule));
     }
     PH_TRY(change_mailboxes(op, user, grantee.identifier, &had_access));
     if (!had_access) {

@@ -3,7 +3,7 @@
  * One batch of `user import`: check each entry, hash plain passwords in parallel, then submit one plan per user so that they share a
  * sync. A user gets their suspension, login limits and second factor before being created, so no login can precede them.
  *
- * Without "update", an existing user only gets the display name and limits that are not set yet. Other differences are reported.
+ * This is also the step with which `apply` adds users. The settings of existing users go through its plan.
  */
 #include "auth/password/user_import.h"
 #include "account/account_state.h"
@@ -15,6 +15,7 @@
 #include "admin/audit/audit.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/provision/provision-private.h"
 #include "auth/access.h"
 #include "auth/credential/second_factor.h"
 #include "auth/credential/valid_after.h"
@@ -44,9 +45,7 @@ struct user {
     bool exists;
     bool has_password;
     bool is_same_password;
-    bool is_changed;
-    const char *warning;
-    const char *kept; /* the attributes that differ from the file and stay */
+    struct ph_import_line *line;
     struct ph_quota_limits new_limits;
     struct ph_plan *plan; /* NULL: none was submitted */
 };
@@ -56,6 +55,7 @@ struct batch {
     bool is_dry_run;
     bool is_update;
     struct user *users;
+    struct ph_import_line *lines; /* from 1 on */
     size_t count;
     json_t *free_places; /* by domain, of those with a user limit */
 };
@@ -65,16 +65,38 @@ static struct ph_bytes text_of(const struct user *user, const char *key)
     return ph_op_bytes_of(json_object_get(user->entry, key));
 }
 
-static int check_new(struct ph_accounts *accounts, struct user *user)
+/* Reports whether the entry is to be carried out. */
+static bool is_good(const struct user *user)
 {
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    const int result = ph_user_check_new(accounts, user->address, &user->error);
-    if (result == PH_ENOTFOUND && ph_address_split(user->address, &local, &domain)) {
-        const char *name = ph_arena_strdup(&user->arena, domain);
-        return ph_fail(&user->error, result, "domain %s does not exist: run posthouse domain add %s", name,
-                       name);
+    return user->error.code == PH_OK && !user->line->is_skipped;
+}
+
+static void add_warning(struct user *user, const char *warning)
+{
+    ph_import_append(&user->arena, &user->line->warnings, "; ", warning);
+}
+
+/* Returns 1 if OFFER would undo a removal, and warns of that. */
+static int skip(struct ph_operation *op, struct user *user, const char *what, const struct ph_offer *offer)
+{
+    struct ph_objection objection;
+    PH_TRY(ph_removals_check(op->admin, offer, &user->arena, &objection, &user->error));
+    add_warning(user, objection.reason == NULL ? NULL : ph_provision_describe(op, what, objection));
+    return objection.reason != NULL;
+}
+
+static int check_new(struct ph_operation *op, struct user *user)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_offer offer = {PH_RECORD_USER, {ph_arena_strdup(&user->arena, user->address)}};
+    /* `apply`, which sets "audit-each", has asked already. */
+    const int skipped = ph_op_flag(op, "audit-each") ? 0 : skip(op, user, "the user", &offer);
+    user->line->is_skipped = skipped == 1;
+    if (skipped != 0) {
+        return skipped == 1 ? PH_OK : skipped;
     }
+    const int result = ph_user_check_new(accounts, user->address, &user->error);
+    PH_TRY(result == PH_ENOTFOUND ? ph_import_check_domain(op, user->address, &user->error) : PH_OK);
     if (result != PH_OK || user->has_password) {
         return result;
     }
@@ -101,8 +123,9 @@ static int check_restrictions(struct user *user)
     return ph_access_parse_limits(&user->login, &user->arena, &user->error);
 }
 
-static int check_user(const struct ph_admin *admin, struct user *user)
+static int check_user(struct ph_operation *op, struct user *user)
 {
+    const struct ph_admin *admin = op->admin;
     const struct ph_credential_text text = {text_of(user, "password"), text_of(user, "scheme"),
                                             text_of(user, "scram")};
     struct ph_error *err = &user->error;
@@ -120,7 +143,7 @@ static int check_user(const struct ph_admin *admin, struct user *user)
     if (user->exists && ph_bytes_eq(user->stored.alg, PH_BYTES("ldap"))) {
         return ph_fail(err, PH_ECONFLICT, "the user comes from the LDAP directory: change it there");
     }
-    return result == PH_ENOTFOUND ? check_new(admin->accounts, user) : result;
+    return result == PH_ENOTFOUND ? check_new(op, user) : result;
 }
 
 /* Runs on any thread, and touches only its own user. */
@@ -128,7 +151,7 @@ static void hash_user(unsigned number, void *ctx)
 {
     const struct batch *batch = ctx;
     struct user *user = &batch->users[number];
-    if (user->error.code != PH_OK || !user->has_password) {
+    if (!is_good(user) || !user->has_password) {
         return;
     }
     user->is_same_password = user->exists && ph_credential_matches(batch->op->admin->accounts, &user->stored,
@@ -157,23 +180,12 @@ static void hash_all(struct batch *batch)
     ph_crew_free(&crew);
 }
 
-/* Records that the attribute WHAT differs from the file, and returns whether to write it. */
-static bool may_write(const struct batch *batch, struct user *user, bool is_set, const char *what)
+/* Records that the credential WHAT of an existing user differs from the file, and returns whether to write it. */
+static bool may_replace(const struct batch *batch, struct user *user, const char *what)
 {
-    if (user->exists && is_set && !batch->is_update) {
-        user->kept = user->kept == NULL ? what : ph_arena_printf(&user->arena, "%s, %s", user->kept, what);
-        return false;
-    }
-    user->is_changed = true;
-    return !batch->is_dry_run;
-}
-
-static void add_warning(struct user *user, const char *warning)
-{
-    if (warning != NULL) {
-        user->warning =
-            user->warning == NULL ? warning : ph_arena_printf(&user->arena, "%s; %s", user->warning, warning);
-    }
+    ph_import_append(&user->arena, &user->line->kept, ", ", batch->is_update ? NULL : what);
+    user->line->is_changed |= batch->is_update;
+    return batch->is_update && !batch->is_dry_run;
 }
 
 /* The file's password differs from the stored one. That proves it new only if it is plain, and the stored one is the stolen one:
@@ -184,27 +196,24 @@ static bool may_be_stolen_password(struct ph_accounts *accounts, const struct us
            !(user->plain.len > 0 && ph_valid_after_has_old_password(accounts, user->row.id));
 }
 
-static int put_password(const struct batch *batch, struct user *user, struct ph_plan *plan)
+static int put_password(const struct batch *batch, struct user *user)
 {
     const struct ph_admin *admin = batch->op->admin;
-    if (user->exists && user->has_password && !user->is_same_password &&
-        ph_valid_after_is_old_hash(admin->accounts, user->row.id, user->row.password)) {
+    if (!user->has_password || user->is_same_password) {
+        return PH_OK;
+    }
+    if (ph_valid_after_is_old_hash(admin->accounts, user->row.id, user->row.password)) {
         add_warning(user, "the password is not set, because it is the one from before the lockdown");
         return PH_OK;
     }
-    if (user->exists && user->has_password && !user->is_same_password && batch->is_update &&
-        may_be_stolen_password(admin->accounts, user)) {
+    if (batch->is_update && may_be_stolen_password(admin->accounts, user)) {
         add_warning(
             user,
             "the password is not set, because it may be the one from before the lockdown: use `user passwd`");
         return PH_OK;
     }
-    if (!user->has_password || user->is_same_password ||
-        !may_write(batch, user, true, "password (changed, or upgraded at a login)")) {
+    if (!may_replace(batch, user, "password (changed, or upgraded at a login)")) {
         return PH_OK;
-    }
-    if (!user->exists) {
-        return ph_user_plan_add(admin->accounts, &user->row, plan, &user->error);
     }
     PH_TRY(ph_user_check_local_password(admin->accounts, user->row.id, &user->error));
     PH_TRY(ph_user_approve_password(admin->accounts, &user->row, &user->error));
@@ -215,116 +224,86 @@ static int put_password(const struct batch *batch, struct user *user, struct ph_
                : result;
 }
 
-static int put_suspension(const struct batch *batch, struct user *user)
-{
-    struct ph_accounts *accounts = batch->op->admin->accounts;
-    const json_t *wanted = json_object_get(user->entry, "suspended");
-    if ((user->exists && !json_is_boolean(wanted)) ||
-        json_is_true(wanted) == ph_user_is_suspended(accounts, user->row.id)) {
-        return PH_OK;
-    }
-    const char *objection = user->exists && json_is_false(wanted)
-                                ? ph_valid_after_resume_objection(accounts, user->row.id)
-                                : NULL;
-    if (objection != NULL) {
-        add_warning(user, ph_arena_printf(&user->arena, "the user stays suspended, because %s", objection));
-        return PH_OK;
-    }
-    return may_write(batch, user, true, "suspended state")
-               ? ph_user_set_suspended(accounts, user->row.id, json_is_true(wanted), &user->error)
-               : PH_OK;
-}
-
-static int put_login_limits(const struct batch *batch, struct user *user)
-{
-    const struct ph_admin *admin = batch->op->admin;
-    struct ph_login_limits limits = ph_access_limits(admin->accounts, user->row.id, &user->arena);
-    const struct {
-        const char *key;
-        struct ph_bytes wanted;
-        struct ph_bytes *stored;
-    } lists[] = {{"protocols", user->login.protocols, &limits.protocols},
-                 {"networks", user->login.networks, &limits.networks}};
-    bool is_changed = false;
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        if (text_of(user, lists[i].key).len > 0 && !ph_bytes_eq(lists[i].wanted, *lists[i].stored) &&
-            may_write(batch, user, lists[i].stored->len > 0, lists[i].key)) {
-            *lists[i].stored = lists[i].wanted;
-            is_changed = true;
-        }
-    }
-    PH_TRY(is_changed ? ph_access_set_limits(admin->accounts, user->row.id, &limits, &user->error) : PH_OK);
-    return is_changed && user->exists
-               ? ph_access_end_sessions(admin->auth, user->row.id, PH_SESSIONS_ALL, &user->error)
-               : PH_OK;
-}
-
 /* A file has no secret, so no code works until `second-factor reset`. It never replaces or removes a second factor. */
 static int put_second_factor(const struct batch *batch, struct user *user)
 {
     const struct ph_admin *admin = batch->op->admin;
     if (user->factor == PH_SECOND_FACTOR_NONE ||
-        (user->exists && ph_second_factor_of(admin->accounts, user->row.id) != PH_SECOND_FACTOR_NONE) ||
-        !may_write(batch, user, true, "lack of a second factor")) {
+        ph_second_factor_of(admin->accounts, user->row.id) != PH_SECOND_FACTOR_NONE ||
+        !may_replace(batch, user, "lack of a second factor")) {
         return PH_OK;
     }
     PH_TRY(ph_second_factor_set(admin->accounts, user->row.id, user->factor, &user->error));
-    return user->exists ? ph_second_factor_end_sessions(admin->auth, user->row.id, &user->error) : PH_OK;
-}
-
-static int put_display_name(const struct batch *batch, struct user *user, struct ph_plan *plan)
-{
-    const struct ph_bytes wanted = ph_bytes_trim(text_of(user, "display_name"));
-    struct ph_bytes stored = {0};
-    if (wanted.len > 0 && user->exists) {
-        PH_TRY(ph_user_display_name(batch->op->admin->accounts, user->row.id, &user->arena, &stored,
-                                    &user->error));
-    }
-    if (!ph_bytes_eq(wanted, stored) && may_write(batch, user, stored.len > 0, "display name")) {
-        ph_user_plan_display_name(plan, user->row.id, wanted);
-    }
-    return PH_OK;
-}
-
-static int put_limit(const struct batch *batch, struct user *user, enum ph_quota_type type,
-                     struct ph_plan *plan)
-{
-    struct ph_db *db = batch->op->admin->db;
-    const json_t *wanted = json_object_get(user->entry, limit_keys[type]);
-    if (!json_is_integer(wanted)) {
-        return PH_OK;
-    }
-    const uint64_t max =
-        json_integer_value(wanted) < 0 ? PH_QUOTA_UNLIMITED : (uint64_t)json_integer_value(wanted);
-    struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
-    const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
-    PH_TRY(user->exists
-               ? ph_quota_read_limits(batch->op->admin->mailboxes, user->row.id, limits, &user->error)
-               : PH_OK);
-    if ((!own->is_set[type] || own->max[type] != max) &&
-        may_write(batch, user, own->is_set[type], limit_keys[type])) {
-        ph_store_limit_set(db, plan, PH_QUOTA_USER, user->row.id.text, type, &max);
-        user->new_limits.is_set[type] = true;
-        user->new_limits.max[type] = max;
-    }
-    return PH_OK;
+    return ph_second_factor_end_sessions(admin->auth, user->row.id, &user->error);
 }
 
 static int plan_user(const struct batch *batch, struct user *user, struct ph_plan *plan)
 {
+    const struct ph_admin *admin = batch->op->admin;
+    struct ph_error *err = &user->error;
     ph_plan_init(plan, &user->arena);
-    if (!user->exists) {
-        user->row.id = ph_user_id(batch->op->admin->accounts, user->address);
+    if (user->exists) {
+        PH_TRY(put_second_factor(batch, user));
+        return put_password(batch, user);
     }
-    PH_TRY(put_login_limits(batch, user));
-    PH_TRY(put_second_factor(batch, user));
-    PH_TRY(put_password(batch, user, plan));
-    PH_TRY(put_suspension(batch, user));
-    PH_TRY(put_display_name(batch, user, plan));
+    const struct ph_id id = ph_user_id(admin->accounts, user->address);
+    const bool is_suspended = ph_json_flag(user->entry, "suspended");
+    const struct ph_bytes name = ph_bytes_trim(text_of(user, "display_name"));
+    user->row.id = id;
+    user->line->is_changed = true;
+    if (batch->is_dry_run) {
+        return PH_OK;
+    }
+    if (user->login.protocols.len > 0 || user->login.networks.len > 0) {
+        PH_TRY(ph_access_set_limits(admin->accounts, id, &user->login, err));
+    }
+    if (user->factor != PH_SECOND_FACTOR_NONE) {
+        PH_TRY(ph_second_factor_set(admin->accounts, id, user->factor, err));
+    }
+    PH_TRY(ph_user_plan_add(admin->accounts, &user->row, plan, err));
+    if (is_suspended != ph_user_is_suspended(admin->accounts, id)) {
+        PH_TRY(ph_user_set_suspended(admin->accounts, id, is_suspended, err));
+    }
+    if (name.len > 0) {
+        ph_user_plan_display_name(plan, id, name);
+    }
     for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
-        PH_TRY(put_limit(batch, user, type, plan));
+        const json_int_t max = ph_json_number(user->entry, limit_keys[type]);
+        user->new_limits.is_set[type] = json_is_integer(json_object_get(user->entry, limit_keys[type]));
+        user->new_limits.max[type] = max < 0 ? PH_QUOTA_UNLIMITED : (uint64_t)max;
+        if (user->new_limits.is_set[type]) {
+            ph_store_limit_set(admin->db, plan, PH_QUOTA_USER, id.text, type, &user->new_limits.max[type]);
+        }
     }
     return PH_OK;
+}
+
+/* The members of an entry are named like the keys of `apply`. */
+static int apply_settings(const struct batch *batch)
+{
+    static const char *const keys[] = {"display_name", "protocols",      "networks",
+                                       "quota_bytes",  "quota_messages", "suspended"};
+    json_auto_t *root = json_object();
+    json_t *users = ph_node_add(root, 0, "users");
+    for (size_t i = 0; i < batch->count; i++) {
+        struct user *user = &batch->users[i];
+        json_t *node = NULL;
+        for (size_t k = 0; is_good(user) && user->exists && k < sizeof keys / sizeof keys[0]; k++) {
+            const json_t *value = json_object_get(user->entry, keys[k]);
+            const long long number = json_integer_value(value);
+            const char *text = json_is_boolean(value) ? (json_is_true(value) ? "yes" : "no")
+                               : number < 0           ? "none"
+                               : json_is_integer(value)
+                                   ? ph_arena_printf(&user->arena, "%lld", number)
+                                   : ph_arena_strdup(&user->arena, ph_bytes_trim(text_of(user, keys[k])));
+            if (text[0] != '\0') {
+                node = node != NULL ? node
+                                    : ph_node_add(users, i + 1, ph_arena_strdup(&user->arena, user->address));
+                json_object_set_new(ph_node_add(node, i + 1, keys[k]), "text", json_string(text));
+            }
+        }
+    }
+    return ph_set_has(users, "entries") ? ph_import_apply(batch->op, root, batch->lines) : PH_OK;
 }
 
 /* Sets one of the new limits again through the mailbox layer, which then drops all the limits that it has cached. */
@@ -356,13 +335,13 @@ static int write_all(struct batch *batch)
     size_t count = 0;
     for (size_t i = 0; i < batch->count; i++) {
         struct user *user = &batch->users[i];
-        if (user->error.code == PH_OK) {
+        if (is_good(user)) {
             user->error.code = plan_user(batch, user, &plans[count]);
         }
         if (has_store_failed(user)) {
             return ph_fail(op->err, user->error.code, "%s", user->error.text);
         }
-        if (user->error.code == PH_OK && plans[count].count > 0) {
+        if (is_good(user) && plans[count].count > 0) {
             user->plan = &plans[count++];
         }
     }
@@ -400,8 +379,15 @@ static int add_alias(const struct batch *batch, struct user *user, struct ph_byt
         }
         result = result == PH_OK ? ph_fail(&err, PH_ECONFLICT, "the address is in use") : result;
     }
+    const struct ph_offer offer = {
+        PH_RECORD_ALIASES,
+        {ph_arena_strdup(&user->arena, alias.source), ph_arena_strdup(&user->arena, alias.target)}};
+    const int skipped = result == PH_OK ? skip(batch->op, user, offer.names[0], &offer) : 0;
+    if (skipped != 0) {
+        return skipped == 1 ? PH_OK : ph_fail(batch->op->err, skipped, "%s", user->error.text);
+    }
     result = result == PH_OK && !batch->is_dry_run ? ph_mapping_add(accounts, &alias, &err) : result;
-    user->is_changed = user->is_changed || result == PH_OK;
+    user->line->is_changed |= result == PH_OK;
     if (result != PH_OK && ph_op_is_entry_error(result)) {
         add_warning(user, ph_arena_printf(&user->arena, "no alias %.120s: %s",
                                           ph_arena_strdup(&user->arena, address), err.text));
@@ -412,8 +398,7 @@ static int add_alias(const struct batch *batch, struct user *user, struct ph_byt
 
 static int add_aliases(const struct batch *batch, struct user *user)
 {
-    for (struct ph_bytes rest = ph_bytes_trim(text_of(user, "aliases"));
-         user->error.code == PH_OK && rest.len > 0;) {
+    for (struct ph_bytes rest = ph_bytes_trim(text_of(user, "aliases")); is_good(user) && rest.len > 0;) {
         PH_TRY(add_alias(batch, user, ph_bytes_next_word(&rest)));
     }
     return PH_OK;
@@ -424,25 +409,29 @@ static int report(struct ph_operation *op, struct user *user)
     if (has_store_failed(user)) {
         return ph_fail(op->err, user->error.code, "%s", user->error.text);
     }
+    const struct ph_import_line *line = user->line;
+    if (user->error.code == PH_OK && line->errors != NULL) {
+        (void)ph_fail(&user->error, PH_EINVALID, "%s", line->errors);
+    }
     if (user->error.code != PH_OK) {
         json_t *item = ph_op_outcome(user->entry, "failed", user->error.text);
         json_object_set_new(item, "code", json_integer(user->error.code));
         return ph_op_item(op, item);
     }
-    if (user->kept != NULL) {
-        return ph_op_item(
-            op, ph_op_outcome(
-                    user->entry, "kept",
+    const char *outcome = line->is_skipped    ? "skipped"
+                          : !line->is_changed ? "unchanged"
+                          : user->exists      ? "updated"
+                                              : "added";
+    if (line->kept != NULL) {
+        outcome = "kept";
+        add_warning(user,
                     ph_arena_printf(&user->arena,
                                     "the user exists; kept their %s; --update takes the values of the file",
-                                    user->kept)));
-    }
-    const char *outcome = user->exists ? "updated" : "added";
-    if (user->is_changed && !user->is_same_password && user->plain.len > 0) {
+                                    line->kept));
+    } else if (line->is_changed && !user->is_same_password && user->plain.len > 0) {
         add_warning(user, ph_op_password_warning(op, user->plain));
     }
-    return ph_op_item(op,
-                      ph_op_outcome(user->entry, user->is_changed ? outcome : "unchanged", user->warning));
+    return ph_op_item(op, ph_op_outcome(user->entry, outcome, line->warnings));
 }
 
 /* Gives the new USER a place within the limit of their domain. A customer's users are counted once for each batch. */
@@ -468,7 +457,7 @@ static int write_claimed(struct batch *batch)
     struct ph_bytes *names = ph_arena_alloc(&op->arena, (batch->count + 1) * sizeof *names);
     struct ph_user_adding adding = {.job = ph_op_account_job(op, PH_NO_ID), .names = names};
     for (size_t i = 0; i < batch->count; i++) {
-        if (batch->users[i].error.code == PH_OK && !batch->users[i].exists) {
+        if (is_good(&batch->users[i]) && !batch->users[i].exists) {
             names[adding.count++] = batch->users[i].address;
         }
     }
@@ -483,7 +472,7 @@ static int write_claimed(struct batch *batch)
 /* The record of the batch names no user, so for `apply` each new user gets one of `user add`. */
 static void audit(const struct batch *batch, const struct user *user)
 {
-    if (user->error.code == PH_OK && user->is_changed && !batch->is_dry_run &&
+    if (is_good(user) && user->line->is_changed && !batch->is_dry_run &&
         ph_op_flag(batch->op, "audit-each")) {
         json_auto_t *arguments = json_pack("{s:o}", "user", ph_op_string(user->address));
         struct ph_admin_request request = *batch->op->request;
@@ -494,24 +483,13 @@ static void audit(const struct batch *batch, const struct user *user)
     }
 }
 
-/* A file that runs from cron can be older than the removal. `apply`, which sets "audit-each", has its own rule. */
-static void warn_of_removal(const struct batch *batch, struct user *user)
-{
-    struct ph_account_states *states = ph_accounts_states(batch->op->admin->accounts);
-    if (!ph_op_flag(batch->op, "audit-each") &&
-        ph_id_is_set(ph_address_row(states, user->address).previous)) {
-        add_warning(user, "a user of this name was removed or renamed, and the file adds it again");
-    }
-}
-
 static int run_batch(struct batch *batch)
 {
     for (size_t i = 0; i < batch->count; i++) {
         struct user *user = &batch->users[i];
-        user->error.code = check_user(batch->op->admin, user);
-        if (user->error.code == PH_OK && !user->exists) {
+        user->error.code = check_user(batch->op, user);
+        if (is_good(user) && !user->exists) {
             user->error.code = take_place(batch, user);
-            warn_of_removal(batch, user);
         }
         if (has_store_failed(user)) {
             return ph_fail(batch->op->err, user->error.code, "%s", user->error.text);
@@ -519,6 +497,7 @@ static int run_batch(struct batch *batch)
     }
     hash_all(batch);
     PH_TRY(write_claimed(batch));
+    PH_TRY(ph_op_flag(batch->op, "audit-each") ? PH_OK : apply_settings(batch));
     for (size_t i = 0; i < batch->count; i++) {
         PH_TRY(add_aliases(batch, &batch->users[i]));
         audit(batch, &batch->users[i]);
@@ -540,7 +519,9 @@ int ph_op_user_import(struct ph_operation *op)
         .free_places = json_object(),
     };
     batch.users = ph_arena_zalloc(&op->arena, (batch.count + 1) * sizeof *batch.users);
+    batch.lines = ph_arena_zalloc(&op->arena, (batch.count + 1) * sizeof *batch.lines);
     for (size_t i = 0; i < batch.count; i++) {
+        batch.users[i].line = &batch.lines[i + 1];
         batch.users[i].entry = json_array_get(entries, i);
         ph_arena_init(&batch.users[i].arena, 0);
     }

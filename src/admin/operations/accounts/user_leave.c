@@ -5,7 +5,6 @@
 #include "account/mapping/james_mappings.h"
 #include "account/mapping/references.h"
 #include "account/user_name.h"
-#include "admin/account/withdrawn.h"
 #include "admin/operations/accounts/access.h"
 #include "admin/operations/accounts/departure-private.h"
 #include "admin/operations/accounts/missing_target.h"
@@ -78,7 +77,6 @@ static int remove_links(struct ph_operation *op, const struct ph_reference *link
         }
         json_array_append_new(json_object_get(op->result, member), ph_op_string(link->mapping.source));
         if (!is_dry_run) {
-            PH_TRY(ph_withdrawn_note_mapping(op->admin, &link->mapping, op->err));
             PH_TRY(ph_reference_remove(op->admin->accounts, &link->mapping, op->err));
         }
     }

@@ -2,6 +2,7 @@
 /* `user remove`. Its result lists what was removed with the user. */
 #include "account/directory/directory.h"
 #include "account/holds.h"
+#include "account/withdrawn.h"
 #include "admin/account/interrupted.h"
 #include "admin/account/name_claim.h"
 #include "admin/account/rule_cleanup.h"
@@ -74,6 +75,8 @@ static int remove_user(struct ph_operation *op, struct ph_bytes address)
     PH_TRY(is_current ? ph_departure_check_journal(op, user) : PH_OK);
     PH_TRY(ph_op_hold_mail(op, user, "scheduled"));
     const size_t members = json_object_size(op->result);
+    PH_LOCAL(ph_withdrawn_end_cause)
+    const struct ph_withdrawal_cause outer = ph_withdrawn_begin_cause((struct ph_withdrawal_cause){user});
     PH_TRY(is_current ? ph_op_end_other_names(op, user) : PH_OK);
     PH_TRY(ph_account_remove(&job, op->result));
     if (job.is_dry_run || json_object_size(op->result) > members) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes retention rules. Each change first counts what it would delete, because removing an exemption deletes mail too. */
 #include "account/holds.h"
+#include "admin/account/withdrawn.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/policy/rules.h"
 #include "mailbox/separator.h"
@@ -86,7 +87,8 @@ static int change_rule(struct ph_operation *op, bool is_removal)
             ph_op_warn(op, vault_warning(op, rule));
         }
         if (result == PH_OK && !ph_op_flag(op, "dry-run")) {
-            result = ph_rule_set(op->admin->accounts, PH_RULE_RETENTION, rule, op->err);
+            result = ph_rule_change(&(struct ph_rule_job){op->admin, &op->arena, op->err}, PH_RULE_RETENTION,
+                                    rule);
         }
     }
     return result;

@@ -326,7 +326,7 @@ static int store_selected(struct request *request, bool is_removal)
 {
     for (struct ph_rule *rule = request->rules; rule != NULL; rule = rule->next) {
         rule->value = is_removal ? PH_BYTES("") : rule->value;
-        PH_TRY(ph_rule_make(request->job.admin->accounts, request->type->kind, rule, request->job.err));
+        PH_TRY(ph_rule_change(&request->job, request->type->kind, rule));
     }
     return PH_OK;
 }
@@ -468,9 +468,6 @@ int ph_op_rule_remove(struct ph_operation *op)
     const enum ph_account_state kind = request.type->kind;
     if (kind == PH_RULE_POSTER && !ph_op_flag(op, "open")) {
         return remove_poster(&request);
-    }
-    for (const struct ph_rule *rule = request.rules; rule != NULL; rule = rule->next) {
-        PH_TRY(ph_withdrawn_note_rule(&request.job, kind, rule));
     }
     PH_TRY(store_selected(&request, true));
     if (request.rules != NULL && (kind == PH_RULE_DEPUTY || kind == PH_RULE_SEND_AS)) {

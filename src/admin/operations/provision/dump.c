@@ -175,7 +175,7 @@ static int put_sources(const struct dump *dump, const char *section, json_t *sou
 static int put_mappings(const struct dump *dump)
 {
     json_t *const types[PH_PROVISION_MAPPING_TYPES] = {json_object(), json_object(), json_object()};
-    int result = ph_provision_read_mappings(dump->op, types);
+    int result = ph_provision_read_mappings(dump->op, "", types);
     for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
         result = result == PH_OK ? put_sources(dump, ph_provision_mapping_types[type].section, types[type])
                                  : result;

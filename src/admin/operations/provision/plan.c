@@ -43,7 +43,8 @@ void ph_provision_warn(struct ph_provision_plan *plan, const json_t *node, const
 bool ph_provision_check(struct ph_provision_plan *plan, const json_t *node, const char *what, int result)
 {
     if (ph_op_is_entry_error(result)) {
-        ph_provision_error(plan, node, "%.320s: %s", what, plan->op->err->text);
+        ph_provision_error(plan, node, "%.320s%s%s", plan->is_import ? "" : what, plan->is_import ? "" : ": ",
+                           plan->op->err->text);
     } else if (result != PH_OK && plan->result == PH_OK) {
         plan->result = result;
         plan->failure = *plan->op->err;
@@ -219,19 +220,10 @@ static void plan_sections(struct ph_provision_plan *plan, const json_t *root)
     }
 }
 
-/* Releases ITEMS, and lists them if RESULT is PH_OK. */
-static int put_all(struct ph_operation *op, json_t *items, int result)
+int ph_provision_make_plan(struct ph_operation *op, const json_t *root, bool is_import, json_t *out)
 {
-    for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
-        result = ph_op_item(op, json_incref(json_array_get(items, i)));
-    }
-    json_decref(items);
-    return result;
-}
-
-int ph_op_apply_plan(struct ph_operation *op)
-{
-    struct ph_provision_plan plan = {.op = op, .prunes = ph_op_flag(op, "prune"), .notes = json_array()};
+    struct ph_provision_plan plan = {op, ph_op_flag(op, "prune"), ph_op_flag(op, "update"), is_import,
+                                     .notes = json_array()};
     json_t **const objects[] = {&plan.stored_domains,
                                 &plan.stored_mappings[PH_MAPPING_ALIAS],
                                 &plan.stored_mappings[PH_MAPPING_GROUP],
@@ -245,6 +237,7 @@ int ph_op_apply_plan(struct ph_operation *op)
                                 &plan.leavers,
                                 &plan.empty_groups,
                                 &plan.skipped,
+                                &plan.unreplaced,
                                 &plan.emptied,
                                 &plan.routes};
     for (size_t i = 0; i < sizeof objects / sizeof objects[0]; i++) {
@@ -253,26 +246,38 @@ int ph_op_apply_plan(struct ph_operation *op)
     for (unsigned phase = 0; phase < PH_PHASE_COUNT; phase++) {
         plan.steps[phase] = json_array();
     }
-    json_object_set_new(op->result, "unlisted_users", json_array());
-    json_t *root = NULL;
-    int result = read_tree(op, &root);
-    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    int result = ph_account_learn_changes(op->admin, op->err);
     result = result == PH_OK ? ph_provision_read_domains(op, plan.stored_domains) : result;
-    result = result == PH_OK ? ph_provision_read_mappings(op, plan.stored_mappings) : result;
+    result =
+        result == PH_OK && !is_import ? ph_provision_read_mappings(op, "", plan.stored_mappings) : result;
     if (result == PH_OK) {
         plan_sections(&plan, root);
         result = plan.result;
         *op->err = plan.failure;
     }
-    result = put_all(op, plan.notes, result);
+    json_array_extend(out, plan.notes);
+    json_decref(plan.notes);
     for (unsigned phase = 0; phase < PH_PHASE_COUNT; phase++) {
-        result = put_all(op, plan.steps[phase], result);
+        json_array_extend(out, plan.steps[phase]);
+        json_decref(plan.steps[phase]);
     }
     for (size_t i = 0; i < sizeof objects / sizeof objects[0]; i++) {
         json_decref(*objects[i]);
     }
     ph_array_fini(&plan.additions.list);
     ph_array_fini(&plan.removals.list);
-    json_decref(root);
     return result;
+}
+
+int ph_op_apply_plan(struct ph_operation *op)
+{
+    json_auto_t *root = NULL;
+    json_auto_t *items = json_array();
+    json_object_set_new(op->result, "unlisted_users", json_array());
+    PH_TRY(read_tree(op, &root));
+    PH_TRY(ph_provision_make_plan(op, root, false, items));
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        PH_TRY(ph_op_item(op, json_incref(json_array_get(items, i))));
+    }
+    return PH_OK;
 }

@@ -126,8 +126,20 @@ static bool may_replace(const struct section *section, const struct owner *owner
 {
     struct ph_provision_plan *plan = section->plan;
     enum ph_rule_author present = author;
-    if (strcmp(stored, setting->unset) == 0) {
+    if (plan->is_import && !plan->updates &&
+        (setting->type == PH_OP_FLAG || strcmp(stored, setting->unset) != 0)) {
+        const char *name = setting->type == PH_OP_FLAG ? "suspended state" : setting->key;
+        json_array_append_new(plan->notes,
+                              json_pack("{s:I, s:s}", "line", ph_json_number(node, "line"), "kept", name));
+        return false;
+    }
+    if (plan->is_import || strcmp(stored, setting->unset) == 0) {
         return true;
+    }
+    if (setting->type == PH_OP_FLAG && !plan->updates) {
+        ph_provision_warn(plan, node, "%s stays suspended: run `posthouse %s`, or use --update", owner->name,
+                          setting->argument);
+        return false;
     }
     if (author != PH_AUTHOR_SITE &&
         (!ph_provision_check(plan, node, setting->key,
@@ -236,8 +248,7 @@ static void plan_setting(const struct section *section, struct owner *owner,
                                  &(struct ph_provision_grant){
                                      node,
                                      ph_arena_printf(&plan->op->arena, "the OIDC subject of %s", owner->name),
-                                     PH_RECORD_OIDC_SUBJECT,
-                                     {owner->name, text}})) {
+                                     {PH_RECORD_OIDC_SUBJECT, {owner->name, text}}})) {
         return;
     }
     if (strcmp(text, stored) != 0 || (is_shared && owner->joins)) {
@@ -309,22 +320,6 @@ void ph_provision_plan_domains(struct ph_provision_plan *plan, const json_t *roo
 
 /* ---- Users ---- */
 
-/* An outdated file would add an empty account under the old name, and pruning would suspend the real one. */
-static int check_not_renamed(struct ph_provision_plan *plan, struct ph_bytes user)
-{
-    struct ph_operation *op = plan->op;
-    const struct ph_id previous = ph_address_row(ph_accounts_states(op->admin->accounts), user).previous;
-    if (!ph_user_is_current(op->admin->accounts, previous) ||
-        ph_bytes_eq(ph_op_address(op, previous), user)) {
-        return PH_OK;
-    }
-    const char *name = ph_op_address_text(op, previous);
-    return ph_set_has(plan->users, name) || !ph_provision_has_user(plan, name)
-               ? PH_OK
-               : ph_fail(op->err, PH_ECONFLICT,
-                         "the user was renamed: write %.160s, or list both to reuse the old name", name);
-}
-
 static int refuse_directory_user(struct ph_operation *op)
 {
     return ph_fail(op->err, PH_ECONFLICT, "the user comes from the LDAP directory: change it there");
@@ -351,9 +346,8 @@ static int check_new_user(struct ph_provision_plan *plan, const char *name)
         return ph_fail(op->err, PH_ENOTFOUND,
                        "the domain %.160s does not exist: add it to the section \"domains\"", domain);
     }
-    int result = check_not_renamed(plan, ph_bytes_str(name));
-    result = result == PH_OK ? check_not_in_directory(op, name) : result;
-    result = result == PH_OK ? ph_user_check_new(op->admin->accounts, ph_bytes_str(name), op->err) : result;
+    PH_TRY(check_not_in_directory(op, name));
+    const int result = ph_user_check_new(op->admin->accounts, ph_bytes_str(name), op->err);
     return result == PH_ENOTFOUND ? PH_OK : result; /* a step adds the domain */
 }
 
@@ -422,9 +416,11 @@ static void plan_user(const struct section *section, struct owner *user, size_t 
         json_object_set_new(step, "suspended",
                             json_boolean(is_true(node, "suspended") || is_true(node, "closed")));
     }
-    if (!user->is_new && ph_node_get(node, "suspended") == NULL && !is_true(node, "closed") &&
-        ph_provision_has_state(op, PH_ACCOUNT_SUSPENDED, user->name) && may_resume(plan, node, user->name)) {
-        ph_provision_warn(plan, node, "%s is suspended; \"suspended: false\" resumes the user", user->name);
+    if (!user->is_new && !plan->is_import && ph_node_get(node, "suspended") == NULL &&
+        !is_true(node, "closed") && ph_provision_has_state(op, PH_ACCOUNT_SUSPENDED, user->name) &&
+        may_resume(plan, node, user->name)) {
+        ph_provision_warn(plan, node, "%s is suspended; `posthouse user resume` resumes the user",
+                          user->name);
     }
     plan_settings(section, user);
 }
@@ -579,8 +575,7 @@ static void plan_grantees(struct ph_provision_plan *plan, const char *mailbox, c
         const struct ph_provision_grant grant = {
             item,
             ph_arena_printf(&op->arena, "the share of %s with %s", mailbox, name),
-            PH_RECORD_SHARES,
-            {mailbox, name},
+            {PH_RECORD_SHARES, {mailbox, name}},
             {0, PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN}};
         if (!ph_set_has(stored, name) && !ph_provision_skips_grant(plan, &grant) &&
             ph_provision_check(plan, item, "shared_with", check_grantee(plan, mailbox, name))) {

@@ -39,6 +39,10 @@ static void read_source(struct ph_provision_plan *plan, unsigned type, const jso
     if (!ph_provision_is_first(plan, seen, source, node)) {
         return;
     }
+    if (plan->is_import) {
+        (void)ph_provision_check(plan, node, key,
+                                 ph_provision_read_mappings(op, source, plan->stored_mappings));
+    }
     json_auto_t *list = ph_provision_list(plan, node, key);
     json_t *targets = json_object();
     json_object_set_new(out_sources, source, targets);
@@ -50,10 +54,6 @@ static void read_source(struct ph_provision_plan *plan, unsigned type, const jso
                 ph_mapping_respell(op->admin->accounts, &written, &op->arena, &mapping, op->err))) {
             json_object_set(targets, ph_arena_strdup(&op->arena, mapping.target), item);
         }
-    }
-    if (json_object_size(targets) > PH_MAPPING_TARGETS_MAX) {
-        ph_provision_error(plan, node, "%s has more than %d members: use nested groups", source,
-                           PH_MAPPING_TARGETS_MAX);
     }
     if (type != PH_MAPPING_FORWARD && json_object_size(targets) > 0) {
         json_object_set_new(plan->addresses, source, json_integer(ph_json_number(node, "line")));
@@ -105,7 +105,7 @@ static bool is_withdrawn(struct ph_provision_plan *plan, const json_t *node, uns
                          const char *source, const char *target)
 {
     const unsigned of_forward =
-        PH_ACCOUNT_LOCKDOWN | (ph_provision_knows_leaver(plan, source) ? 0U : PH_ACCOUNT_LEAVE);
+        PH_ACCOUNT_LOCKDOWN | (ph_set_has(plan->leavers, source) ? 0U : PH_ACCOUNT_LEAVE);
     const unsigned of_target =
         type != PH_MAPPING_ALIAS && ph_accounts_is_shared_with_james(plan->op->admin->accounts)
             ? PH_ACCOUNT_LEAVE
@@ -114,8 +114,7 @@ static bool is_withdrawn(struct ph_provision_plan *plan, const json_t *node, uns
                                              ph_arena_printf(&plan->op->arena, "the %s %s to %s",
                                                              ph_provision_mapping_types[type].name, source,
                                                              target),
-                                             ph_kind_of_mapping(type),
-                                             {source, target},
+                                             {ph_kind_of_mapping(type), {source, target}},
                                              {type == PH_MAPPING_FORWARD ? of_forward : 0, of_target}};
     return ph_provision_skips_grant(plan, &grant);
 }
@@ -125,7 +124,8 @@ static void warn_of_other_targets(struct ph_provision_plan *plan, const json_t *
                                   const char *source, const json_t *targets)
 {
     json_t *stored = json_object_get(plan->stored_mappings[type], source);
-    if (plan->prunes && ph_set_has(plan->domains, ph_provision_domain_of(source))) {
+    if (plan->is_import || (plan->prunes && !ph_set_has(plan->unreplaced, source) &&
+                            ph_set_has(plan->domains, ph_provision_domain_of(source)))) {
         return;
     }
     for (const char **target = ph_provision_sorted_keys(plan->op, stored); *target != NULL; target++) {
@@ -137,28 +137,83 @@ static void warn_of_other_targets(struct ph_provision_plan *plan, const json_t *
     }
 }
 
-static void add_targets(struct ph_provision_plan *plan, unsigned type, const char *source, json_t *targets)
+/* Returns the stored targets of SOURCE that have the other one of the types alias and group. */
+static const json_t *other_targets(const struct ph_provision_plan *plan, unsigned type, const char *source)
+{
+    const unsigned other = type == PH_MAPPING_ALIAS ? PH_MAPPING_GROUP : PH_MAPPING_ALIAS;
+    return type == PH_MAPPING_FORWARD ? NULL : json_object_get(plan->stored_mappings[other], source);
+}
+
+/* COUNT is the number of targets that SOURCE has by then. */
+static bool add_target(struct ph_provision_plan *plan, const json_t *node, unsigned type, const char *source,
+                       const char *target, size_t count)
 {
     struct ph_operation *op = plan->op;
-    const struct ph_planned_names planned = {is_planned, plan, json_object_size(targets) > 1};
+    const struct ph_planned_names planned = {is_planned, plan, count > 0};
+    const struct ph_mapping mapping = {ph_bytes_str(source), ph_bytes_str(target), type};
+    const bool is_valid =
+        ph_provision_check(plan, node, source, ph_mapping_check_count(mapping.source, count, op->err)) &&
+        ph_provision_check(
+            plan, node, source,
+            ph_mapping_check_planned(op->admin->accounts, &mapping, &planned, &op->arena, op->err));
+    if (is_valid) {
+        add_link(plan, phase_of(type, source, target), node, type, source, target);
+    }
+    return is_valid;
+}
+
+static void add_targets(struct ph_provision_plan *plan, unsigned type, const char *source, json_t *targets)
+{
     const json_t *stored = json_object_get(plan->stored_mappings[type], source);
+    const json_t *others = other_targets(plan, type, source);
+    const json_t *copy = type == PH_MAPPING_FORWARD ? json_object_get(targets, source) : NULL;
+    size_t count = json_object_size(stored) + json_object_size(others);
+    size_t skipped = 0;
     const char *target = NULL;
     json_t *node = NULL;
     const json_t *added = NULL;
     json_object_foreach(targets, target, node)
     {
-        const struct ph_mapping mapping = {ph_bytes_str(source), ph_bytes_str(target), type};
-        if (plan->result == PH_OK && !ph_set_has(stored, target) &&
-            !is_withdrawn(plan, node, type, source, target) &&
-            ph_provision_check(
-                plan, node, source,
-                ph_mapping_check_planned(op->admin->accounts, &mapping, &planned, &op->arena, op->err))) {
-            add_link(plan, phase_of(type, source, target), node, type, source, target);
-            added = node;
+        if (plan->result != PH_OK || node == copy || ph_set_has(stored, target) ||
+            (plan->is_import && ph_set_has(others, target))) {
+            continue;
         }
+        if (!ph_set_has(others, target) && is_withdrawn(plan, node, type, source, target)) {
+            skipped++;
+        } else if (add_target(plan, node, type, source, target, count)) {
+            added = node;
+            count++;
+        }
+    }
+    /* A user without forwards gets their mail anyway. */
+    if (copy != NULL && !ph_set_has(stored, source) &&
+        (count > 0 || (json_object_size(targets) == 1 && !plan->is_import)) &&
+        !is_withdrawn(plan, copy, type, source, source)) {
+        (void)add_target(plan, copy, type, source, source, count);
+    }
+    if (type != PH_MAPPING_FORWARD && skipped > 0 && skipped == json_object_size(targets)) {
+        json_object_set_new(plan->unreplaced, source, json_boolean(count > 0));
+        added = json_object_iter_value(json_object_iter(targets));
     }
     if (added != NULL) {
         warn_of_other_targets(plan, added, type, source, targets);
+    }
+}
+
+/* An alias or a group that gets no target does not come to exist. */
+static void skip_empty_sources(struct ph_provision_plan *plan)
+{
+    for (size_t i = 0; i < plan->additions.list.count; i++) {
+        const struct ph_bytes source = plan->additions.list.items[i].mapping.source;
+        json_object_deln(plan->unreplaced, (const char *)source.ptr, source.len);
+    }
+    for (const char **source = ph_provision_sorted_keys(plan->op, plan->unreplaced); *source != NULL;
+         source++) {
+        if (!ph_json_flag(plan->unreplaced, *source) && (*source)[0] != '@' &&
+            !ph_provision_has_user(plan, *source)) {
+            json_object_del(plan->addresses, *source);
+            json_object_set_new(plan->skipped, *source, json_true());
+        }
     }
 }
 
@@ -181,7 +236,8 @@ static bool prune_targets(struct ph_provision_plan *plan, unsigned type, const c
 {
     struct ph_operation *op = plan->op;
     json_t *stored = json_object_get(plan->stored_mappings[type], source);
-    if (wanted == NULL || !ph_set_has(plan->domains, ph_provision_domain_of(source))) {
+    if (wanted == NULL || ph_set_has(plan->unreplaced, source) ||
+        !ph_set_has(plan->domains, ph_provision_domain_of(source))) {
         return stored == NULL;
     }
     const json_t *targets = json_object_get(wanted, source);
@@ -189,7 +245,7 @@ static bool prune_targets(struct ph_provision_plan *plan, unsigned type, const c
     const bool is_of_leaver =
         type == PH_MAPPING_FORWARD && ph_provision_has_state(op, PH_ACCOUNT_CLOSED, source);
     if (targets == NULL ? is_of_leaver || is_left_by_rename(op, type, source)
-                        : is_of_leaver && !ph_provision_knows_leaver(plan, source)) {
+                        : is_of_leaver && !ph_set_has(plan->leavers, source)) {
         return stored == NULL;
     }
     size_t count = 0;
@@ -251,6 +307,7 @@ void ph_provision_plan_mappings(struct ph_provision_plan *plan, const json_t *ro
             add_targets(plan, type, source, targets);
         }
     }
+    skip_empty_sources(plan);
     if (plan->prunes) {
         prune(plan, wanted);
     }
@@ -329,7 +386,7 @@ static void refuse(struct ph_provision_plan *plan, const struct ph_provision_lin
     const char *source = ph_arena_strdup(&op->arena, link->mapping.source);
     const char *target = ph_arena_strdup(&op->arena, link->mapping.target);
     json_auto_t *node = json_pack("{s:I}", "line", link->line);
-    if (ph_set_has(plan->addresses, target) || ph_provision_is_skipped(plan, target)) {
+    if ((ph_set_has(plan->addresses, target) && !plan->is_import) || ph_provision_is_skipped(plan, target)) {
         ph_provision_warn(plan, node, "%s does not get the target %s, because that leads to nobody", source,
                           target);
     } else {
@@ -343,8 +400,17 @@ void ph_provision_order_links(struct ph_provision_plan *plan, const json_t *root
     (void)root;
     size_t possible = 0;
     const size_t *order = order_of(plan, &plan->additions, exists_before_additions, &possible);
+    json_auto_t *sources = json_object();
+    json_object_update(sources, plan->stored_mappings[PH_MAPPING_FORWARD]);
     for (size_t i = 0; i < plan->additions.list.count; i++) {
-        (i < possible ? add_step : refuse)(plan, &plan->additions.list.items[order[i]]);
+        const struct ph_provision_link *link = &plan->additions.list.items[order[i]];
+        const char *source = ph_arena_strdup(&plan->op->arena, link->mapping.source);
+        if (i >= possible) {
+            refuse(plan, link);
+        } else if (link->phase != PH_PHASE_KEPT_COPIES || ph_set_has(sources, source)) {
+            json_object_set_new(sources, source, json_true());
+            add_step(plan, link);
+        }
     }
     order = order_of(plan, &plan->removals, exists_after_removals, &possible);
     for (size_t i = plan->removals.list.count; i > 0; i--) {

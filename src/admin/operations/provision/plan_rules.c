@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "account/domain_settings.h"
+#include "admin/account/withdrawn.h"
 #include "base/local.h"
 #include "delivery/policy/retention.h"
 
@@ -252,6 +253,35 @@ static bool may_replace(const struct rules *rules, const json_t *node, const str
     return !is_bound;
 }
 
+/* Reports whether RULE is a poster of a group that the file adds. Without any, strangers could post. */
+static bool closes_new_group(const struct rules *rules, const struct ph_provision_rule *rule)
+{
+    const char *group = rule->names[PH_RULE_SUBJECT];
+    return rules->type->kind == PH_RULE_POSTER && ph_set_has(rules->plan->addresses, group) &&
+           ph_rule_check_group(&rules->job, ph_bytes_str(group)) == PH_ENOTFOUND;
+}
+
+/* Reports whether RULE, which differs from STORED, would undo a command. STORED may be NULL. */
+static bool is_skipped(const struct rules *rules, const json_t *node, const struct ph_provision_rule *stored,
+                       const struct ph_provision_rule *rule)
+{
+    const struct ph_provision_grant grant = {
+        node,
+        identity_of(rules, rule),
+        {(int)rules->type->kind,
+         {rule->names[PH_RULE_SUBJECT], rule->names[PH_RULE_KEY],
+          rule->is_removed ? PH_POSTER_REMOVED : rule->names[PH_RULE_VALUE]},
+         .is_stored = stored != NULL || rule->is_removed},
+        {0, rules->type->fields[PH_RULE_KEY].events}};
+    if (stored != NULL && stored->is_held) {
+        ph_provision_warn(rules->plan, node,
+                          "%s is skipped, because a lockdown holds it: see `posthouse user review`",
+                          grant.what);
+        return true;
+    }
+    return ph_provision_skips_grant(rules->plan, &grant);
+}
+
 static void plan_rule(struct rules *rules, const json_t *node)
 {
     struct ph_provision_plan *plan = rules->plan;
@@ -268,28 +298,28 @@ static void plan_rule(struct rules *rules, const json_t *node)
     const char *old =
         stored == NULL || stored->author == PH_AUTHOR_USER ? NULL : stored->names[PH_RULE_VALUE];
     const char **value = &rule.names[PH_RULE_VALUE];
-    const struct ph_provision_grant grant = {node,
-                                             identity_of(rules, &rule),
-                                             (int)rules->type->kind,
-                                             {rule.names[0], rule.names[1], *value},
-                                             {0, rules->type->fields[PH_RULE_KEY].events},
-                                             stored != NULL};
-    if (old == NULL || strcmp(old, *value) != 0) {
-        if ((!rule.is_removed || ph_provision_is_skipped(plan, rule.names[PH_RULE_SUBJECT])) &&
-            ph_provision_skips_grant(plan, &grant)) {
-            return;
-        }
-        if (rules->type->parse_value != NULL &&
-            !ph_provision_check(plan, node, rules->type->command, parse_value(rules, names, value))) {
-            return;
-        }
-    }
-    if (old != NULL && strcmp(old, *value) != 0 && !may_replace(rules, node, stored, &rule)) {
-        ph_array_push(&rules->after, *stored);
+    /* A bad value is no error in a line that is skipped. */
+    const int parsed = rules->type->parse_value == NULL || (old != NULL && strcmp(old, *value) == 0)
+                           ? PH_OK
+                           : parse_value(rules, names, value);
+    const struct ph_error cause = *rules->job.err;
+    if (old != NULL && strcmp(old, *value) == 0) {
+        ph_array_push(&rules->after, rule);
         return;
     }
-    ph_array_push(&rules->after, rule);
-    if ((old == NULL || strcmp(old, *value) != 0) &&
+    const bool is_bound = old != NULL && ph_author_binds(stored->author, rule.author);
+    bool stays = !is_bound && is_skipped(rules, node, stored, &rule);
+    if (stays && closes_new_group(rules, &rule)) {
+        rule.is_removed = true;
+        stays = false;
+    }
+    *rules->job.err = cause;
+    stays = stays || !ph_provision_check(plan, node, rules->type->command, parsed) ||
+            (old != NULL && !may_replace(rules, node, stored, &rule));
+    if (!stays || stored != NULL) {
+        ph_array_push(&rules->after, stays ? *stored : rule);
+    }
+    if (!stays &&
         ph_provision_check(plan, node, rules->type->command, check_new(rules, names, rule.is_removed))) {
         ph_array_push(&rules->additions, ((struct change){rule, node}));
     }

@@ -3,6 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_PROVISION_PRIVATE_H
 #define PH_ADMIN_OPERATIONS_PROVISION_PRIVATE_H
 
+#include "admin/account/removals.h"
 #include "admin/core/declaration.h"
 #include "admin/operations/policy/rules.h"
 #include "admin/operations/provision/provision.h"
@@ -76,8 +77,9 @@ const char *ph_provision_domain_of(const char *name);
 int ph_provision_read_domains(struct ph_operation *op, json_t *out_set) PH_MUST_USE;
 /* Lists the users of the set DOMAINS. */
 int ph_provision_read_users(struct ph_operation *op, json_t *domains, json_t *out_set) PH_MUST_USE;
-/* Fills an object for each type. A source has an object whose keys are its targets, with true for those that the user has set. */
-int ph_provision_read_mappings(struct ph_operation *op,
+/* Fills an object for each type. A source has an object whose keys are its targets, with true for those that the user has set.
+ * An empty SOURCE means all. */
+int ph_provision_read_mappings(struct ph_operation *op, const char *source,
                                json_t *const out[PH_PROVISION_MAPPING_TYPES]) PH_MUST_USE;
 /* Lists the users and groups that `shared-mailbox create` has given USER to, if that is a shared mailbox. */
 int ph_provision_read_grantees(struct ph_operation *op, const char *user, json_t *out_set) PH_MUST_USE;
@@ -125,7 +127,9 @@ struct ph_provision_links {
 struct ph_provision_plan {
     struct ph_operation *op;
     bool prunes;
-    int result; /* the first failure of the store */
+    bool updates;   /* it may resume; in an import, it may replace any setting */
+    bool is_import; /* the tree is a batch, whose lines are reported one by one */
+    int result;     /* the first failure of the store */
     struct ph_error failure;
     json_t *notes; /* errors and warnings */
     json_t *steps[PH_PHASE_COUNT];
@@ -146,13 +150,18 @@ struct ph_provision_plan {
     json_t *new_shared;   /* the shared mailboxes that steps create; true for those with members */
     json_t *implied;      /* the set of "MAILBOX\tGRANTEE": the send-as grants of shared mailboxes */
     json_t *empty_groups; /* the set of those that are listed without a target */
-    json_t *skipped;      /* the set of users and domains whose lines do not apply */
+    json_t *skipped;      /* the set of users, domains, aliases and groups whose lines do not apply */
+    json_t *unreplaced;   /* the set of aliases and groups whose targets in the file are all skipped */
     json_t *emptied;      /* the set of aliases and groups that pruning removes */
     json_t *routes;       /* the set of addresses and "@domain" that steps give a route */
 
     struct ph_provision_links additions;
     struct ph_provision_links removals;
 };
+
+/* Appends the items of provision.h to the array OUT. In an import, "kept" names a setting that differs from the line. */
+int ph_provision_make_plan(struct ph_operation *op, const json_t *root, bool is_import,
+                           json_t *out) PH_MUST_USE;
 
 /* NODE gives the line, and may be NULL. */
 void ph_provision_error(struct ph_provision_plan *plan, const json_t *node, const char *format, ...)
@@ -195,7 +204,7 @@ void ph_provision_order_links(struct ph_provision_plan *plan, const json_t *root
 /* Reads the entry "author" of a rule, or a member of a user's "authors". NODE may be NULL. */
 enum ph_rule_author ph_provision_author(struct ph_provision_plan *plan, const json_t *node);
 
-/* ---- revocations.c: a file that is applied regularly must not silently give back what a command has taken ---- */
+/* ---- revocations.c: a file that is applied regularly must not give back what a command has taken ---- */
 
 /* Each of these warns of a line that would undo a command, and returns true if that line is skipped. */
 
@@ -209,17 +218,31 @@ bool ph_provision_skips_user(struct ph_provision_plan *plan, const json_t *node,
 struct ph_provision_grant {
     const json_t *node;
     const char *what;
-    int kind;                         /* of account/records.def */
-    const char *names[PH_RULE_PARTS]; /* the last may be NULL */
+    struct ph_offer offer;
     unsigned events
         [PH_RULE_PARTS]; /* PH_ACCOUNT_LEAVE and PH_ACCOUNT_LOCKDOWN, if that command for the name removes it */
-    bool is_stored;
 };
 bool ph_provision_skips_grant(struct ph_provision_plan *plan, const struct ph_provision_grant *grant);
 
 /* Reports whether NAME is in plan->skipped, itself or with its domain. Does not warn. */
 bool ph_provision_is_skipped(const struct ph_provision_plan *plan, const char *name);
-/* Reports whether the file says that USER has left. It then describes what `user leave` has left, too. */
-bool ph_provision_knows_leaver(const struct ph_provision_plan *plan, const char *user);
+/* Returns the warning for WHAT. */
+const char *ph_provision_describe(struct ph_operation *op, const char *what, struct ph_objection objection);
+
+/* ---- import.c ---- */
+
+struct ph_import_line {
+    const char *errors; /* each text is NULL if there is none */
+    const char *warnings;
+    const char *kept; /* the settings that differ from the line and stay */
+    bool is_changed;
+    bool is_skipped;
+};
+/* Plans the tree ROOT, and runs the steps unless the operation has "dry-run". The line of a node is an index of LINES. */
+int ph_import_apply(struct ph_operation *op, const json_t *root, struct ph_import_line *lines) PH_MUST_USE;
+/* Adds TEXT, which may be NULL, unless *TEXTS has it or is long. */
+void ph_import_append(struct ph_arena *arena, const char **texts, const char *separator, const char *text);
+int ph_import_check_domain(struct ph_operation *op, struct ph_bytes address,
+                           struct ph_error *err) PH_MUST_USE;
 
 #endif

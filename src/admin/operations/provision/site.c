@@ -144,11 +144,13 @@ static int add_mapping(const struct ph_mapping *stored, void *ctx)
     return PH_OK;
 }
 
-int ph_provision_read_mappings(struct ph_operation *op, json_t *const out[PH_PROVISION_MAPPING_TYPES])
+int ph_provision_read_mappings(struct ph_operation *op, const char *source,
+                               json_t *const out[PH_PROVISION_MAPPING_TYPES])
 {
     struct mapping_listing listing = {op->admin->accounts, out};
     ph_arena_init(&listing.arena, 0);
-    const int result = ph_mapping_list(listing.accounts, PH_BYTES(""), add_mapping, &listing, op->err);
+    const int result =
+        ph_mapping_list(listing.accounts, ph_bytes_str(source), add_mapping, &listing, op->err);
     ph_arena_fini(&listing.arena);
     return result;
 }

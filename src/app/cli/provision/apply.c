@@ -203,10 +203,10 @@ static int make_plan(struct apply *apply)
     hide_passwords(tree);
     json_array_clear(apply->steps);
     apply->done = 0;
-    PH_TRY(ask(
-        apply, "apply plan",
-        json_pack("{s:b, s:b}", "prune", ph_cli_has(apply->call, PH_CLI_PRUNE), "dry-run", apply->is_dry_run),
-        tree, &sink, &answer));
+    PH_TRY(ask(apply, "apply plan",
+               json_pack("{s:b, s:b, s:b}", "prune", ph_cli_has(apply->call, PH_CLI_PRUNE), "update",
+                         ph_cli_has(apply->call, PH_CLI_UPDATE), "dry-run", apply->is_dry_run),
+               tree, &sink, &answer));
     json_array_clear(apply->unlisted_users);
     json_array_extend(apply->unlisted_users, json_object_get(answer, "unlisted_users"));
     return PH_OK;
