@@ -37,12 +37,9 @@ The kinds of violation:
 import argparse
 import contextlib
 import itertools
-import os
 import pathlib
 import sys
-import tempfile
 import time
-import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 
@@ -50,43 +47,11 @@ from changes_model import Model
 from changes_site import ProbedSite
 from changes_steps import Steps
 
-from support.cassandra import PATIENCE, PATIENT_REQUEST_MS, Node
-from support.cluster import open_session
-from support.posthouse import BINARY, WITH_JMAP, Server
+from support.keyspaces import cassandra, keyspace
+from support.posthouse import BINARY
 from support.releases import release_binary
 
 STEPS = 50
-
-
-@contextlib.contextmanager
-def cassandra():
-    """Yields the address of the node in POSTHOUSE_TEST_CASSANDRA, or of a new one."""
-    if address := os.environ.get("POSTHOUSE_TEST_CASSANDRA"):
-        yield address
-        return
-    with tempfile.TemporaryDirectory() as directory:
-        node = Node(directory, heap_mib=2048, patience=PATIENCE)
-        try:
-            node.start()
-            yield f"{node.address}:{node.port}"
-        finally:
-            node.kill()
-
-
-@contextlib.contextmanager
-def keyspace(address, binary):
-    """Yields the settings of a server on a new keyspace. It is dropped afterwards, because each one slows down the node."""
-    keys = {"contact_points": [address], "local_datacenter": "dc1", "keyspace": f"changes_{uuid.uuid4().hex[:12]}", "profile": "lwt",
-            "request_timeout_ms": PATIENT_REQUEST_MS}
-    settings = {"store": {"engine": "cassandra"}, "cassandra": keys}
-    with contextlib.closing(Server(settings, WITH_JMAP, binary)) as server:
-        server.cli("schema", "create", "--replication", "dc1=1", timeout=300)
-    try:
-        yield settings
-    finally:
-        host, port = address.rsplit(":", 1)
-        with open_session([host], int(port), "dc1") as session:
-            session.execute(f"DROP KEYSPACE {keys['keyspace']}", timeout=300)
 
 
 class Run:

@@ -4,11 +4,12 @@
 import re
 
 import pytest
-from changes_checker import STEPS, Run, cassandra
+from changes_checker import STEPS, Run
 from changes_records import CLIENT_MARKS, LEFT_OUT, MARKS, PROBED
 from changes_steps import Steps
 
 from support.checkers import verdict
+from support.keyspaces import cassandra
 from support.posthouse import ROOT
 from support.releases import FOURTH, release_binary
 
