@@ -53,6 +53,7 @@ def test_a_shared_keyspace_takes_only_what_james_verifies(store):
     before = exported(store)
     data = store.cli("user", "export").stdout
     store.user_remove("ida@example.org")
-    assert run_import(store, "user", data) == ({"added": 1}, {2: "a user of this name was removed or renamed, and the file adds it again"})
-    assert exported(store) == before
-    assert accepts(store, "ida@example.org", "long enough")
+    assert run_import(store, "user", data)[0] == {"skipped": 1}
+    assert run_import(store, "user", data.replace(b"ida@", b"kim@")) == ({"added": 1}, {})
+    assert exported(store) == {"kim@example.org": before["ida@example.org"] | {"user": "kim@example.org"}}
+    assert accepts(store, "kim@example.org", "long enough")

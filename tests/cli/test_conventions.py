@@ -148,7 +148,7 @@ def test_one_command_revokes_a_shared_mailbox(site, tmp_path):
     site.cli("mailbox", "grant", desk, "Orders", USER, "lra")
     (tmp_path / "site.yaml").write_bytes(site.cli("dump").stdout)
     assert b"this access remains: " in site.cli("shared-mailbox", "revoke", desk, USER).stderr
-    assert b"was removed earlier" in site.cli("apply", tmp_path / "site.yaml", "--dry-run").stderr
+    assert b"is skipped, because it was removed" in site.cli("apply", tmp_path / "site.yaml", "--dry-run").stderr
     assert [rule["user"] for rule in site.json("send-as", "list")] == [team]
     for words in (("shared-mailbox", "revoke", desk, team), ("alias", "remove", team, USER, "--type", "group")):
         site.cli("shared-mailbox", "create", desk, team)

@@ -192,7 +192,7 @@ def test_an_alias_import_undoes_no_leave(site):
     assert import_aliases(site, text) == ""
     site.run("user", "leave", AL, "--forward", BOSS)
     before = site.json("alias", "list")
-    assert import_aliases(site, text).count("is not added") == 2
+    assert import_aliases(site, text).count("is skipped") == 2
     assert site.json("alias", "list") == before
 
 
@@ -202,13 +202,19 @@ def test_an_alias_import_undoes_no_lockdown(site):
     site.run("user", "lockdown", AL)
     assert "locked down" in import_aliases(site, text) and site.json("alias", "list", AL) == []
     site.server.end_lockdown(AL, "a new password")
-    assert "from before a lockdown" in import_aliases(site, text) and site.json("alias", "list", AL) == []
+    assert "it was removed" in import_aliases(site, text) and site.json("alias", "list", AL) == []
 
 
-def test_a_user_import_names_a_removed_user_whom_it_adds(site):
-    text = site.server.cli("user", "export").stdout
-    site.run("user", "remove", AL, "--yes")
-    assert site.server.cli("user", "import", "-", stdin=text).stderr.count(b"was removed or renamed") == 1
+def test_an_import_skips_a_removed_user_and_a_removed_target(site):
+    users, aliases = site.server.cli("user", "export").stdout, f"{HR} {BO}, {CY}\n"
+    assert import_aliases(site, aliases) == ""
+    run_all(site, f"user remove {AL} --yes\nuser rename {BOSS} chief@example.org --no-alias\nalias remove {HR} {BO} --type group")
+    for options in ([], ["--update"]):
+        result = site.server.cli("user", "import", "-", *options, stdin=users)
+        assert b"2 skipped" in result.stdout and result.stderr.count(b"`posthouse user add`") == 2
+    assert site.login(AL) == site.login(BOSS) == logins.DENIED
+    assert all("`posthouse alias add" in import_aliases(site, text) for text in (aliases, f"{HR} {BO}\n"))
+    assert [one["target"] for one in site.json("alias", "list", HR)] == [CY]
 
 
 @pytest.mark.parametrize("form", ["{PLAIN}stolen-password", "{SHA256.HEX}" + hashlib.sha256(b"stolen-password").hexdigest()],

@@ -201,12 +201,11 @@ def test_no_file_adds_a_forward_from_before_a_lockdown(site, lock_down, removal)
     if removal == "after":
         site.run("alias", "remove", *forward)
     result = apply(site.server, text)
-    assert result["changes"] == [] and "from before a lockdown" in result["warnings"][0]["message"]
-    assert b"from before a lockdown" in site.server.cli("alias", "import", "-", stdin=f"{ANN} {THIEF}\n".encode()).stderr
+    assert result["changes"] == [] and "is skipped" in result["warnings"][0]["message"]
+    assert b"is skipped" in site.server.cli("alias", "import", "-", stdin=f"{ANN} {THIEF}\n".encode()).stderr
     assert site.json("user", "show", ANN)["forwards"] == []
     site.run("alias", "add", *forward)
-    site.run("alias", "remove", *forward)
-    assert len(apply(site.server, text)["changes"]) == 1
+    assert site.json("user", "show", ANN)["forwards"] == [THIEF] and apply(site.server, text)["warnings"] == []
 
 
 def test_an_open_session_loses_a_share(site):

@@ -105,7 +105,7 @@ def test_a_lockdown_lasts_until_there_is_a_new_password(stack):
     same = site.server.cli("user", "passwd", ANN, "--password-stdin", stdin=PASSWORD.encode(), check=False)
     assert same.returncode == 65 and b"from before the lockdown" in same.stderr
     site.run("user", "import", "-", "--update", stdin=export)
-    apply(site.server, f"domains: [{DOMAIN}]\nusers: {{{ANN}: {{suspended: no}}}}")
+    apply(site.server, f"domains: [{DOMAIN}]\nusers: {{{ANN}: {{suspended: no}}}}", "--update")
     assert site.json("user", "show", ANN)["suspended"] and site.login(ANN) == DENIED
     site.server.user_passwd(ANN, NEW)
     site.run("user", "resume", ANN)

@@ -158,7 +158,7 @@ def test_pruning_covers_only_the_sections_and_domains_of_the_file(store):
     assert len(store.lines("message", "list", BOB)) == 1
     assert commands(store, "site:\n" + text, "--prune") == ["sender remove example.net"]
     assert "resumes the user" in apply(store, f"users: [{BOB}]")["warnings"][0]["message"]
-    assert commands(store, f"users: {{{BOB}: {{suspended: no}}}}") == [f"user resume {BOB}"]
+    assert commands(store, f"users: {{{BOB}: {{suspended: no}}}}", "--update") == [f"user resume {BOB}"]
     assert "lacks it" in apply(store, "users:", "--prune", code=65)["errors"][0]["message"]
 
 
@@ -171,16 +171,15 @@ def test_a_group_keeps_its_rules_while_its_members_change(offline):
     assert "would remove team@" in apply(offline, f"domains: [example.org]\ngroups:\n{rules}", "--prune", code=65)["errors"][0]["message"]
 
 
-def test_a_cycle_of_aliases_is_pruned(offline):
+@pytest.mark.parametrize("is_closed", [False, True])
+def test_a_cycle_of_aliases_is_pruned(offline, is_closed):
     head = f"domains: [example.org]\nusers: {{{USER}: }}\ngroups:\n"
-    cycle = f"  a@example.org: [b@example.org, {USER}]\n  b@example.org: a@example.org\n  c@example.org: b@example.org\n"
-    for is_closed in (False, True):
-        apply(offline, head + cycle)
-        if is_closed:
-            offline.cli("alias", "remove", "a@example.org", USER, "--type", "group")
-        planned = commands(offline, head, "--prune", "--dry-run")
-        assert commands(offline, head, "--prune") == planned and len(planned) == 4 - is_closed
-        assert offline.json("alias", "list") == []
+    apply(offline, f"{head}  a@example.org: [b@example.org, {USER}]\n  b@example.org: a@example.org\n  c@example.org: b@example.org\n")
+    if is_closed:
+        offline.cli("alias", "remove", "a@example.org", USER, "--type", "group")
+    planned = commands(offline, head, "--prune", "--dry-run")
+    assert commands(offline, head, "--prune") == planned and len(planned) == 4 - is_closed
+    assert offline.json("alias", "list") == []
 
 
 def test_pruning_keeps_what_users_have_set():
@@ -207,7 +206,7 @@ def test_renames_leavers_and_lockdowns_survive_an_outdated_file(offline):
     text = "domains: [example.org, old.example]\naliases:\nforwards:\nusers:\n"
     text += f"  {USER}: {{suspended: no}}\n  dan@example.org: {{suspended: no}}\n"
     assert f"was renamed: write {CAT}" in apply(offline, f"{text}  {BOB}:", "--prune", code=65)["errors"][0]["message"]
-    result = apply(offline, f"{text}  {CAT}:", "--prune")
+    result = apply(offline, f"{text}  {CAT}:", "--prune", "--update")
     assert not result["changed"] and ["stays suspended" in one["message"] for one in result["warnings"]] == [True, True]
 
 
@@ -226,7 +225,7 @@ def test_an_outdated_file_gives_back_nothing_that_a_lockdown_or_a_departure_took
     offline.cli("user", "leave", BOB)
     result = apply(offline, text)
     assert not result["changed"]
-    assert sum("is not added" in one["message"] for one in result["warnings"]) == 4
+    assert sum("is skipped" in one["message"] for one in result["warnings"]) == 4
 
 
 def test_a_domain_restore_adds_no_deputy(offline, tmp_path):

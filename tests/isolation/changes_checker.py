@@ -27,7 +27,7 @@ The kinds of violation:
     change          a domain has changed its customer without the --force that it needs; change-unlisted: its links are not listed
     restore         a restore has added a user to a domain that has changed hands
     revived         a revoked credential or link works after the site restore that ends a run on SQLite
-    apply-KIND      `apply` has brought back a user, a domain or a link in silence, or one that it must skip
+    apply-KIND      `apply` has brought back a user, a domain or a link that was removed or replaced
     journal-of-WHO  a journal of the site or of a customer lacks a copy
     KIND-refused, KIND-lost
                     valid access is refused, or valid mail is missing

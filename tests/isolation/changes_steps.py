@@ -523,7 +523,6 @@ class Steps(RecordSteps):
     def apply(self):
         path, dumped = self.pick(self.dumps)
         answer = self.cli(f"apply {path}", despite=range(1, 100))
-        warned = {one.get("line") for one in answer.get("warnings", [])}
         self.log += [f"    line {one.get('line')}: {one['message']}" for one in answer.get("warnings", []) + answer.get("errors", [])]
         for change in answer.get("changes", []):
             self.log.append(f"    line {change['line']}: {change['command']}")
@@ -533,16 +532,10 @@ class Steps(RecordSteps):
                 self.model.doubt_marks()  # it may have replaced another
                 continue
             kind, reason = self.record(change["operation"], change["arguments"], dumped)
-            pairs = [(dumped.user(one), self.model.user(one)) for one in change["arguments"].values() if isinstance(one, str)]
-            has_left = reason == "leave" and any(now and now.state == "closed" for _, now in pairs)
-            are_same = [now and now.id == then.id for then, now in pairs if then]
-            is_restored = kind == "link" and are_same and all(are_same)
-            is_stolen = reason == "lockdown" and change["arguments"].get("type") == "forward"
-            is_barred = has_left or is_stolen or reason == "customer" or (reason == "removal" and not is_restored)
-            is_named = kind == "domain" and any(one["message"].startswith(change["arguments"]["domain"]) for one in answer["warnings"])
-            if is_barred or (reason not in ("", "replacement") and change["line"] not in warned and not is_named):
-                text = f"`{change['command']}` undoes a {reason}" + " in silence" * (not is_barred)
-                self.report(f"apply-{kind}", change["command"], text)
+            # A poster who is gone only keeps a group closed, and a user's own copy opens nothing.
+            arguments = change["arguments"]
+            if reason and not arguments.get("removed") and arguments.get("address", "") != arguments.get("target"):
+                self.report(f"apply-{kind}", change["command"], f"`{change['command']}` undoes a {reason}")
 
     def record(self, operation, arguments, dumped):
         """Records a change that `apply` has made. Returns its kind, and what had ended the thing that it brings back."""

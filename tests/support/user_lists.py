@@ -88,11 +88,13 @@ def check_round_trip(server):
     assert "'-a@example.org" in rows
     assert [rows[f"u{number}@example.org"]["display_name"] for number in range(9)] == ["'" + one for one in names[:9]]
     assert run_import(server, "user", data)[0] == {"unchanged": 12}
-    for user in before:
-        server.cli("user", "remove", "--", user)
-    assert run_import(server, "user", data)[0] == {"added": 12}
-    assert exported(server) == before
-    assert accepts(server, "u3@example.org", "password 3")
+    server.cli("user", "remove", "u3@example.org")
+    assert run_import(server, "user", data)[0] == {"unchanged": 11, "skipped": 1}
+    server.domain_add("example.net")
+    assert run_import(server, "user", data.replace(b"@example.org", b"@example.net"))[0] == {"added": 12}
+    after = exported(server)
+    assert {user: after[user.replace(".org", ".net")] | {"user": user} for user in before} == before
+    assert accepts(server, "u3@example.net", "password 3")
 
 
 def check_aliases(server):
