@@ -78,12 +78,7 @@ def state(site):
 
 
 def remove_domain(site):
-    for user in (ANN, BOB):
-        site.run("user", "remove", user)
-    for item in site.json("alias", "list"):
-        if item["address"].endswith(f"@{DOMAIN}"):
-            site.run("alias", "remove", "--type", item["type"], item["address"], item["target"])
-    site.run("domain", "remove", DOMAIN)
+    site.run("domain", "remove", DOMAIN, "--with-users", "--yes")
 
 
 def check_a_removed_domain_comes_back(site, *backup_options):

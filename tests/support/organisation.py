@@ -409,7 +409,12 @@ class Organisation:
         if person.address:
             person.inbox += [subject for subject in then.inbox if subject not in person.inbox]
         elif not is_taken:
-            vars(person).update(vars(then), inbox=list(then.inbox), forward=None, delegates=frozenset(), is_auditor=False)
+            is_restricted, has_left = person.is_suspended > then.is_suspended or person.has_left > then.has_left, person.has_left
+            kept = {name: getattr(then, name) and getattr(person, name) == getattr(then, name) for name in ("redirects", "is_banned")}
+            vars(person).update(vars(then), inbox=list(then.inbox), forward=None, delegates=frozenset(), is_auditor=False, **kept)
+            if is_restricted:
+                person.is_suspended, person.has_left = True, has_left or then.has_left
+                self.site.server.user_passwd(then.address, person.password)
             person.holds = person.held_mail = frozenset()
             self.give_address(person, then.address)
         return f"{person.number} as {then.address}"

@@ -8,6 +8,7 @@
 #include "account/withdrawn.h"
 #include "admin/account/account_authors.h"
 #include "admin/account/interrupted.h"
+#include "admin/account/last_state.h"
 #include "admin/account/rule_types.h"
 #include "auth/access.h"
 #include "auth/credential/valid_after.h"
@@ -253,6 +254,7 @@ static int remove_account(const struct ph_account_job *job, json_t *out, bool is
     const bool is_reused = ph_accounts_is_shared_with_james(accounts);
     struct ph_account_job everywhere = *job;
     everywhere.is_everywhere = !job->is_dry_run;
+    PH_TRY(job->is_dry_run || is_repeat ? PH_OK : ph_last_state_note(job));
     PH_TRY(ph_account_clear(&everywhere, PH_ACCOUNT_REMOVE, out));
     if (job->is_dry_run) {
         return PH_OK;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Adds what a user or a domain is missing from a backup. It reads the backup's store in this process, and changes the live store
+ * Adds what a user or a domain is missing from a backup, unless it was removed or revoked since. It reads the backup's store in this process, and changes the live store
  * only through operations, so that it can belong to a running server. Threads: one. Blocking.
  */
 #ifndef PH_ADMIN_RECOVERY_RESTORE_H
@@ -19,6 +19,8 @@ struct ph_restore_options {
     bool is_dry;
     bool is_forced; /* also into a domain that may have another customer */
     const char *generation;
+    uint64_t as_of_us; /* when it began */
+    const char *store; /* the identity of the store that it was made of; NULL: unknown */
     const char *spool_directory;
     const struct ph_admin *backup;
     struct ph_admin_peer backup_peer;

@@ -2,6 +2,7 @@
 /* DKIM keys, and what else `posthouse dns` and `doctor` need to know about a domain. No output has a private key. */
 #include "account/account_state.h"
 #include "account/address.h"
+#include "account/withdrawn.h"
 #include "admin/core/narrowing.h"
 #include "admin/health/dns_watch.h"
 #include "admin/operations/accounts/domain.h"
@@ -263,6 +264,15 @@ static int check_published(struct ph_operation *op, const char *name, struct ph_
                                          : "more than one TXT record");
 }
 
+/* Keeps `restore --domain` from bringing ENTRY back. It may be NULL. */
+static int note_end(struct ph_operation *op, const struct ph_dkim_keys *keys,
+                    const struct ph_dkim_entry *entry)
+{
+    const char *name = entry == NULL ? NULL : ph_arena_printf(&op->arena, "dkim %s", entry->selector);
+    const struct ph_granted key = {PH_RECORD_DOMAINS, keys->domain, ph_bytes_str(name)};
+    return entry == NULL ? PH_OK : ph_withdrawn_note(op->admin->accounts, &key, op->err);
+}
+
 static int activate_key(struct ph_operation *op, struct ph_dkim_keys *keys, const struct ph_dkim_key *key)
 {
     (void)key;
@@ -275,6 +285,8 @@ static int activate_key(struct ph_operation *op, struct ph_dkim_keys *keys, cons
     if (entry->state != PH_DKIM_ACTIVE && !json_is_true(json_object_get(op->request->arguments, "force"))) {
         PH_TRY(check_published(op, record_name(op, keys, entry), record_value(op, entry)));
     }
+    PH_TRY(entry->state == PH_DKIM_ACTIVE ? PH_OK
+                                          : note_end(op, keys, ph_dkim_keys_active(keys, entry->algorithm)));
     PH_TRY(ph_dkim_keys_activate(op->admin->db, keys, entry, op->err));
     json_object_update_new(op->result, describe_key(op, keys, entry));
     return PH_OK;
@@ -290,6 +302,7 @@ static int remove_key(struct ph_operation *op, struct ph_dkim_keys *keys, const 
     (void)key;
     struct ph_dkim_entry *entry = NULL;
     PH_TRY(find_entry(op, keys, &entry));
+    PH_TRY(note_end(op, keys, entry));
     return ph_dkim_keys_remove(op->admin->db, keys, entry, op->err);
 }
 

@@ -282,6 +282,9 @@ static int remove_domain(struct removal *r, const struct ph_domain_references *r
     PH_LOCAL(ph_withdrawn_end_cause)
     const struct ph_withdrawal_cause outer =
         ph_withdrawn_begin_cause((struct ph_withdrawal_cause){.domain = r->domain});
+    const struct ph_granted suspension = {PH_DOMAIN_SUSPENDED, r->domain}; /* `restore --domain` keeps it */
+    PH_TRY(ph_domain_is_suspended(accounts, r->domain) ? ph_withdrawn_note(accounts, &suspension, op->err)
+                                                       : PH_OK);
     PH_TRY(ph_domain_set_suspended(accounts, r->domain, true, op->err));
     PH_TRY(remove_users(r));
     PH_TRY(ph_domain_move_forget(accounts, r->domain, op->err));

@@ -7,7 +7,7 @@
 #include "admin/operations/functions.h"
 
 ph_operation_run ph_op_user_show, ph_op_user_set, ph_op_user_suspend, ph_op_user_resume, ph_op_user_rename,
-    ph_op_user_revoke_tokens, ph_op_user_locate;
+    ph_op_user_revoke_tokens;
 /* user_remove.c, user_leave.c, user_lockdown.c */
 ph_operation_run ph_op_user_remove, ph_op_user_leave, ph_op_user_lockdown, ph_op_user_review;
 /* departure.c. Without smtp.postmaster, returns postmaster@ at USER's domain if USER alone gets that mail. Otherwise returns NULL. */

@@ -324,11 +324,8 @@ int ph_op_import_setting(struct ph_operation *op)
     static const struct {
         const char *type;
         ph_operation_run *run;
-    } types[] = {{"rule", import_rule},
-                 {"quota", import_quota},
-                 {"dkim", import_dkim},
-                 {"use", import_use},
-                 {"ordinary", import_ordinary}};
+    } types[] = {{"rule", import_rule}, {"quota", import_quota},       {"dkim", import_dkim},
+                 {"use", import_use},   {"ordinary", import_ordinary}, {"origin", ph_op_import_origin}};
     struct ph_bytes type = {0};
     PH_TRY(ph_op_text(op, "type", &type));
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {

@@ -103,6 +103,11 @@ static int run(struct command *c)
     PH_LOCAL(ph_restore_unlock) const int lock = ph_restore_lock(c->call, c->config->root->data_dir);
     const int hold = ph_backup_hold(c->call->words[0]);
     result = result == PH_OK ? ph_cli_backup_generation(c->call, generation, &c->err) : result;
+    json_auto_t *manifest = NULL;
+    result =
+        result == PH_OK ? ph_backup_read_manifest(c->call->words[0], generation, &manifest, &c->err) : result;
+    c->options.store = ph_json_text(manifest, "store");
+    c->options.as_of_us = ph_backup_time_us(generation);
     result = result == PH_OK ? restore(c) : result;
     ph_backup_unhold(hold);
     if (result != PH_OK) {
