@@ -66,7 +66,7 @@ def test_a_segment_that_continued_differently_after_a_snapshot(offline: Store, t
     made.append(fill(20, size))
     offline.cli("backup", backups, "--verify")
     for generation, messages in made:
-        offline.cli("restore", backups, "--force", "--generation", generation)
+        offline.cli("restore", backups, "--force", "--rollback", "--yes", "--generation", generation)
         Account(offline.start(), USER, PASSWORD).assert_holds(*messages)
         offline.stop()
 

@@ -188,3 +188,7 @@ def test_a_restore_reads_replaced_stores_from_before_and_after_a_rotation(stack,
     server.cli("key", "retire", key.fingerprint)
     result = server.cli("--json", "restore", backups, "--force", "--encryption-key", key.path, "--keep-newer-mail")
     assert b"cannot read" not in result.stderr and json.loads(result.stdout)["newer_mail"]["messages"] == 1
+    assert b"will not start yet" not in result.stderr
+    assert len(json.loads(server.start().cli("--json", "message", "list", ALICE).stdout)) == 1
+    server.stop()
+    assert other.fingerprint in refusal(server, "--set", f"store.encryption_key_file={key.path}", "user", "list")

@@ -190,7 +190,8 @@ def test_a_damaged_store_does_not_stop_a_forced_restore(site):
     site.run("backup", site.backups / "one")
     site.server.stop()
     (site.server.data_dir / "posthouse.db").write_bytes(b"damaged" * 1000)
-    result = site.server.cli("--json", "restore", site.backups / "one", "--force")
+    result = site.server.cli("--json", "restore", site.backups / "one", "--force", check=False)
+    assert result.returncode == 65 and b"a replaced store is missing or unreadable" in result.stderr
     assert json.loads(result.stdout)["dropped_holds"] is None and b"cannot tell whether the restore drops legal holds" in result.stderr
 
 

@@ -31,7 +31,7 @@ def test_a_restore_without_space_changes_nothing(offline: Store, backup: pathlib
     with contextlib.closing(SmallDisk(offline.data_dir, 20 << 20)) as disk:
         offline.prefix = disk.prefix
         shutil.copytree(saved, disk.path, dirs_exist_ok=True)
-        for free, words in ((2 << 20, []), (7 << 20, ["--keep-newer-mail"])):
+        for free, words in ((2 << 20, ["--rollback", "--yes"]), (7 << 20, [])):
             disk.filler.write_bytes(b"")
             disk.filler.write_bytes(bytes(shutil.disk_usage(disk.path).free - free))
             before = tree(disk.path)
@@ -39,7 +39,7 @@ def test_a_restore_without_space_changes_nothing(offline: Store, backup: pathlib
                 refusal = offline.cli("restore", backup, "--force", *words, *mode, check=False)
                 assert (refusal.returncode, b"the restore needs" in refusal.stderr) == (75, True)
                 assert tree(disk.path) == before
-        offline.cli("restore", backup, "--force")
+        offline.cli("restore", backup, "--force", "--rollback", "--yes")
         offline.cli("check", "--full")
         offline.prefix = []
 
@@ -79,8 +79,8 @@ def test_a_working_link_stays(offline: Store, backup: pathlib.Path) -> None:
     renewed = link.rename(offline.directory / "renewed.pem")
     renewed.write_text(saved + "\n")
     link.symlink_to(renewed)
-    assert {"path": str(link), "outcome": "kept"} in offline.json("restore", backup, "--force")["site_files"]
+    assert {"path": str(link), "outcome": "kept"} in offline.json("restore", backup, "--force", "--rollback", "--yes")["site_files"]
     assert link.is_symlink() and link.read_text() == saved + "\n"
     renewed.unlink()
-    offline.cli("restore", backup, "--force")
+    offline.cli("restore", backup, "--force", "--rollback", "--yes")
     assert not link.is_symlink() and link.read_text() == saved

@@ -227,11 +227,11 @@ def test_a_store_that_moved_after_the_backup_is_not_abandoned(offline: Store, ba
     change_data_dir(offline)
     offline.deliver(MESSAGE.replace(b"one", b"two"), USER)
     before = tree(offline.directory)
-    for options in ["--dry-run"], ["--keep-newer-mail"], []:
-        result = offline.cli("restore", backup, "--force", *options, check=False)
+    for options in ["--dry-run"], ["--yes"]:
+        result = offline.cli("restore", backup, "--force", "--rollback", *options, check=False)
         assert (result.returncode, f"add --to {moved}".encode() in result.stderr) == (73, True), result.stderr
     assert tree(offline.directory) == before
-    offline.cli("restore", backup, "--force", "--keep-newer-mail", "--to", moved)
+    assert offline.json("restore", backup, "--force", "--keep-newer-mail")["data_dir"] == str(moved)
     assert len(offline.json("message", "list", USER)) == 2
 
 

@@ -52,7 +52,7 @@ def assert_recovered(site, tmp_path, tables, is_later=False):
     for table in tables.split():
         zero(site, table)
     if is_later:
-        site.cli("restore", tmp_path / "backups", "--force", "--no-keep-revocations")
+        site.cli("restore", tmp_path / "backups", "--force", "--rollback", "--yes")
         [old] = site.data_dir.glob("before-restore-*")
         result = site.cli("mirror", "recover", old, check=False)
         assert result.returncode == 65, result.stderr

@@ -9,6 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "account/accounts.h"
+#include "account/ids.h"
 #include "admin/health/backup_state.h"
 #include "app/command/terminal.h"
 #include "base/json.h"
@@ -218,9 +220,31 @@ static bool place_store(const struct ph_lineage *l, struct ph_replaced_store *on
     return true;
 }
 
+/* A removal ends the user's id. */
+static int fail_if_forgotten(struct ph_id user, void *ctx)
+{
+    const struct ph_admin *old = ph_channel_admin(((const struct ph_side_store *)ctx)->channel);
+    return ph_id_is_current(ph_accounts_states(old->accounts), user) &&
+                   ph_store_user_check(old->db, user, &(struct ph_error){0}) == PH_ENOTFOUND
+               ? PH_ENOTFOUND
+               : PH_OK;
+}
+
+/* A later backup hides the evidence of the serial, but has recorded it. */
+static bool has_forgotten(const struct ph_lineage *l, struct ph_replaced_store *one, struct ph_db *backup)
+{
+    json_auto_t *state = NULL;
+    struct ph_error ignored = {0};
+    return (ph_backup_state_read(ph_channel_admin(one->store.side.channel), &state, &ignored) == PH_OK &&
+            strstr(ph_json_text_or_empty(state, "wentBack"), l->end->generation) != NULL) ||
+           ph_store_user_each(backup, PH_BYTES(""), PH_BYTES(""), fail_if_forgotten, &one->store.side,
+                              &ignored) == PH_ENOTFOUND;
+}
+
 static void make_origin(struct ph_lineage *l, struct ph_replaced_store *one, struct kinship *k)
 {
     one->is_origin = place_store(l, one, k);
+    one->has_gone_back |= one->is_origin && one->is_whole && has_forgotten(l, one, k->backup);
     l->is_complete = !one->has_gone_back;
 }
 

@@ -101,11 +101,13 @@ static void on_change(void *ctx, const struct ph_recovery_change *change)
 {
     struct ph_restore_outcome *o = ctx;
     const bool is_kept = change->is_kept || o->is_by_pass;
+    PH_LOCAL_ARENA(arena);
     const bool is_hold = change->hold_id != NULL;
     const bool is_new =
         o->lists_changes &&
         (is_hold && !is_kept
-             ? print_line(o, "drops hold", change->hold_id, change->name, change->hold_reason)
+             ? print_line(o, "drops hold", ph_arena_printf(&arena, "%s on", change->hold_id), change->name,
+                          change->hold_reason)
              : print_line(o, is_kept ? keeps(o) : "undoes", change->kind, change->name, change->text));
     if (!is_new) {
         return;
