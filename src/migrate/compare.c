@@ -49,7 +49,7 @@ static struct entry *sort_unpaired(struct ph_compare_side *side, unsigned fields
             entry->key.flags = (fields & PH_COMPARE_FLAGS) != 0 ? ph_import_flags_number(&message->kept) : 0;
             memcpy(entry->key.digest, message->digest,
                    (fields & PH_COMPARE_CONTENT) != 0 ? PH_DIGEST_BYTES : 0);
-            memcpy(entry->key.digest, message->takeout.bytes,
+            memcpy(entry->key.digest, message->takeout.sha256,
                    (fields & TAKEOUT_DIGEST) != 0 ? PH_DIGEST_BYTES : 0);
         }
     }
@@ -95,7 +95,7 @@ bool ph_compare_is_copy(const struct ph_compare_message *source, const struct ph
     return source->lacks_content
                ? source->date_s == stored->date_s && source->octets <= stored->octets + SIZE_TOLERANCE &&
                      stored->octets <= source->octets + SIZE_TOLERANCE
-               : ph_takeout_is_same(&source->takeout, &stored->takeout);
+               : memcmp(source->takeout.sha256, stored->takeout.sha256, PH_DIGEST_BYTES) == 0;
 }
 
 /* Returns 0 if a pass on FIELDS pairs the entries. Otherwise the sign tells which one to skip; negative: SOURCE. */

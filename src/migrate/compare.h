@@ -7,7 +7,7 @@
 #define PH_MIGRATE_COMPARE_H
 
 #include "base/array.h"
-#include "migrate/format/takeout_digest.h"
+#include "migrate/merge/digest.h"
 #include "migrate/source.h"
 
 enum ph_compare_field {
@@ -29,7 +29,7 @@ struct ph_compare_message {
     struct ph_message_kept kept;
     uint8_t key[PH_IMPORT_KEY_BYTES];   /* of a message in the source */
     uint8_t digest[PH_DIGEST_BYTES];    /* zero on both sides: only sizes are compared */
-    struct ph_takeout_digest takeout;   /* only in a folder with mail from Gmail */
+    struct ph_content_hash takeout;     /* only in a folder with mail from Gmail */
     bool lacks_content;                 /* it is at Gmail, and was not downloaded */
     bool has_own_uidl;                  /* it is stored, and its UIDL is Posthouse's identifier */
     struct ph_compare_message *partner; /* set by ph_compare_pair; NULL: the other side lacks it */

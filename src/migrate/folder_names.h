@@ -33,6 +33,8 @@ struct ph_folder_name {
         stamp; /* a hash of the folder's counters and newest message; 0: the source has no such counters */
     /* Set by the import: */
     bool is_done;       /* the source need not read the folder, or not again */
+    bool is_read;       /* completely, since the inventory was last discarded */
+    uint64_t new_keys;  /* messages that were imported from it under another key */
     bool needs_sweep;   /* it was imported before, so the source returns it even if it is an empty view */
     bool is_subscribed; /* at the source */
     bool is_subscribed_here; /* known only with --delete */

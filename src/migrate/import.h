@@ -3,12 +3,13 @@
  * An import: reads a source and hands its messages, in batches, to whoever has the store.
  *
  * Nothing of it is kept here: interrupted, it is simply run again, since the store knows what it has (import_store.h).
+ * import_pairing.h has the rule for mail that the account has from elsewhere.
  * Threads: one. Blocking: yes.
  */
 #ifndef PH_TASK_IMPORT_H
 #define PH_TASK_IMPORT_H
 
-#include "migrate/import_candidates.h"
+#include "migrate/merge/inventory.h"
 #include "migrate/source.h"
 
 /* What became of the messages; sums up. */
@@ -34,14 +35,12 @@ struct ph_import_folder {
     struct ph_bytes mailbox;
     uint32_t uid_validity; /* the source's; 0: none */
     uint64_t uid_next;
-    int64_t origin; /* source.h */
-    struct ph_import_candidates
-        *candidates;     /* may be NULL; put sends the offered ones, and marks the matches */
+    int64_t origin;      /* source.h */
     struct ph_bytes use; /* source.h */
     int64_t source;      /* identifies the source and the parent mailbox; 0: none. See import_sweep.h */
     bool takes_deletions;
     struct ph_source_counters counters;
-    bool may_be_export;                          /* of this account: see import_existing.h */
+    bool may_be_export;                          /* see ph_source_folder.is_export */
     bool is_forced;                              /* see import_relink.h and import_sweep.h */
     const struct ph_import_mailboxes *mailboxes; /* among which it may have been renamed; may be NULL */
 };
@@ -80,7 +79,13 @@ enum { PH_IMPORT_RECREATED = 1 };
 
 struct ph_import_begun {
     bool keeps_uids;
-    bool has_switched; /* see import_relink.h */
+};
+
+/* An import record (store/mailbox/import_state.h). Both ends are the same program on one machine. */
+struct ph_import_listed {
+    struct ph_uuid mailbox_id;
+    struct ph_uuid message_id;
+    int64_t origin; /* -1 if the record is provisional */
 };
 
 /* Who has the store. All return an error class with which the import ends. */
@@ -95,10 +100,11 @@ struct ph_import_target {
                struct ph_import_counts *counts,
                void (*trouble)(void *trouble_ctx, unsigned index, const char *text), void *trouble_ctx,
                struct ph_error *err);
-    /* The same of records that have no octets: calls MISSING with the index of each that is not there yet. */
-    int (*look)(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch,
-                struct ph_import_counts *counts, void (*missing)(void *missing_ctx, unsigned index),
-                void *missing_ctx, struct ph_error *err);
+    /* The same for records without content, so it adds none. OUT_IDS gets the stored message of each one that is present. */
+    int (*look)(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch, unsigned count,
+                struct ph_import_counts *counts, struct ph_uuid *out_ids,
+                void (*trouble)(void *trouble_ctx, unsigned index, const char *text), void *trouble_ctx,
+                struct ph_error *err);
     /* KEYS has those of the folder's messages, PH_IMPORT_KEY_BYTES each; NULL: it has none. */
     int (*sweep)(void *ctx, struct ph_import_deletion *deletion, struct ph_spool *keys, struct ph_error *err);
     /* PH_EINVALID: a name that is none here. */
@@ -111,8 +117,12 @@ struct ph_import_target {
                  struct ph_error *err);
     /* Reports whether a script can file into MAILBOX: it exists, or delivery creates it as a default. Changes nothing. */
     int (*can_file_into)(void *ctx, struct ph_bytes mailbox, bool *out_can, struct ph_error *err);
-    /* Fills the folder's candidates. Changes nothing. */
-    int (*list_candidates)(void *ctx, const struct ph_import_folder *folder, struct ph_error *err);
+    /* Reads the inventory, and then appends a struct ph_import_listed for each import record to RECORDS. Changes nothing. */
+    int (*read_inventory)(void *ctx, struct ph_inventory *inventory, struct ph_buf *records,
+                          struct ph_error *err);
+    /* See ph_inventory_add_digests. */
+    int (*add_digests)(void *ctx, const struct ph_inventory *inventory, struct ph_copy *copies, size_t count,
+                       struct ph_error *err);
     int (*unsubscribe)(void *ctx, struct ph_bytes mailbox, struct ph_error *err);
     /* Adds all mailboxes of the account to OUT. Changes nothing. */
     int (*list_mailboxes)(void *ctx, int64_t source, struct ph_import_mailboxes *out, struct ph_error *err);
@@ -132,6 +142,8 @@ struct ph_import_options {
     const char *
         mailbox; /* where INBOX goes, and the folders below it; NULL: INBOX, and folders by their own names */
     bool is_dry; /* records without octets */
+    bool verifies;        /* the target compares messages that are present, and so needs their content */
+    bool is_after_export; /* see PH_ADOPT_AFTER_EXPORT */
     bool takes_deletions; /* what the source has no more is deleted here */
     bool reads_all;       /* with takes_deletions: also reads the folders that appear unchanged */
     bool

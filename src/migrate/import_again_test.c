@@ -10,8 +10,8 @@
 #include "mailbox/message/copy.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/adopt.h"
-#include "migrate/import_match.h"
 #include "migrate/import_store.h"
+#include "migrate/import_wire.h"
 #include "store/message/state.h"
 
 #define ALICE "alice@example.org"
@@ -37,8 +37,7 @@ static void keep_outcome(void *ctx, unsigned index, const struct ph_import_outco
 }
 
 /* Returns whether MESSAGE is in the inbox afterwards. */
-static bool import(struct ph_test_mail *mail, const struct ph_source_message *message, int64_t origin,
-                   struct ph_import_candidate *candidate)
+static bool import(struct ph_test_mail *mail, const struct ph_source_message *message)
 {
     struct ph_error err = {0};
     struct ph_spool batch;
@@ -51,10 +50,7 @@ static bool import(struct ph_test_mail *mail, const struct ph_source_message *me
     const struct ph_import_into into = {.user = ph_id_stored(PH_BYTES(ALICE)),
                                         .mailbox = PH_BYTES("INBOX"),
                                         .uid_validity = UID_VALIDITY,
-                                        .origin = origin,
-                                        .adds_copies = true,
-                                        .candidates = candidate,
-                                        .candidate_count = candidate != NULL};
+                                        .origin = 1};
     struct ph_import_outcome outcome = {.fate = PH_IMPORT_FAILED};
     const int result = ph_import_put(&store, &into, &batch, &mail->arena, keep_outcome, &outcome, &err);
     ph_buf_fini(&line);
@@ -71,15 +67,15 @@ static void a_failed_renewal_of_the_uid_validity_is_repeated(void **state)
                                       ph_id_stored(PH_BYTES(ALICE)), PH_BYTES("INBOX"), UID_VALIDITY, 10,
                                       false, &mail->arena, &adoption, &err),
                      PH_OK);
-    assert_true(import(mail, &(struct ph_source_message){.key = {1}, .uid = 3}, 1, NULL));
+    assert_true(import(mail, &(struct ph_source_message){.key = {1}, .uid = 3}));
 
     const struct ph_source_message same_uid = {.key = {2}, .uid = 3};
     run_sql(
         mail,
         "CREATE TRIGGER fault BEFORE UPDATE OF uidvalidity ON mailbox BEGIN SELECT RAISE(ABORT, 'fault'); END");
-    assert_false(import(mail, &same_uid, 1, NULL));
+    assert_false(import(mail, &same_uid));
     run_sql(mail, "DROP TRIGGER fault");
-    assert_true(import(mail, &same_uid, 1, NULL));
+    assert_true(import(mail, &same_uid));
 
     struct ph_mailbox inbox;
     ph_test_mail_open(mail, ALICE, "INBOX", &inbox);
@@ -103,17 +99,15 @@ static void an_interrupted_match_clears_no_flag(void **state)
     assert_int_equal(ph_store_message_state_get(mail->store.db, &inbox.id, &id, 1, &mail->arena, &now, &err),
                      PH_OK);
     struct ph_source_message uploaded = {
-        .key = {1}, .kept.flags = PH_FLAG_SEEN, .internal_date_ms = now.row.internal_date_ms};
-    assert_int_equal(ph_import_stored_digest(mail->mailboxes, &inbox, &id, uploaded.digest, &err), PH_OK);
-    struct ph_import_candidate stored = {.id = id};
+        .key = {1}, .kept.flags = PH_FLAG_SEEN, .bond = PH_BOND_RECORDED, .partner = id};
 
     run_sql(mail,
             "CREATE TRIGGER fault BEFORE UPDATE ON messageIdTable BEGIN SELECT RAISE(ABORT, 'fault'); END");
-    assert_false(import(mail, &uploaded, 1, &stored));
-    stored = (struct ph_import_candidate){.id = id}; /* each request has its own candidates */
+    assert_false(import(mail, &uploaded));
     run_sql(mail, "DROP TRIGGER fault");
-    assert_true(import(mail, &uploaded, 1, &stored));
-    assert_true(import(mail, &uploaded, 1, NULL));
+    assert_true(import(mail, &uploaded));
+    uploaded.bond = PH_BOND_NONE;
+    assert_true(import(mail, &uploaded));
 
     assert_int_equal(ph_test_mail_list(mail, ALICE, "INBOX", NULL, 0), 1);
     assert_int_equal(ph_store_message_state_get(mail->store.db, &inbox.id, &id, 1, &mail->arena, &now, &err),

@@ -75,13 +75,6 @@ static bool is_inbox(const struct ph_folder_name *name)
     return !name->has_suffix && ph_mailbox_name_is_inbox(ph_bytes_str(name->wanted));
 }
 
-bool ph_import_deletions_is_repeated(const struct ph_import_deletions *deletions,
-                                     const struct ph_folder_name *name)
-{
-    const struct ph_import_mailbox *mailbox = find_mailbox(deletions, name->mailbox);
-    return mailbox != NULL && mailbox->origin != 0;
-}
-
 int ph_import_deletions_skip_unchanged(struct ph_import_deletions *deletions, struct ph_error *err)
 {
     const bool deletes = deletions->options->takes_deletions && deletions->identity != 0;
@@ -291,6 +284,10 @@ static int sweep(struct ph_import_deletions *deletions, struct ph_import_pending
             deletions->target->sweep(deletions->target->ctx, &one->deletion, length == 0 ? NULL : &keys, err);
     }
     ph_spool_fini(&keys);
+    if (deletions->options->is_dry && one->name != NULL) { /* it has not recorded the new keys */
+        one->deletion.removed -=
+            one->name->new_keys < one->deletion.removed ? one->name->new_keys : one->deletion.removed;
+    }
     if (result == PH_OK && !only_counts) {
         deletions->total->removed += one->deletion.removed;
         deletions->listener->sweep(deletions->listener->ctx, &one->deletion);

@@ -39,9 +39,6 @@ void ph_import_deletions_fini(struct ph_import_deletions *deletions);
 /* Lists the mailboxes. With deletions, marks the folders that have the stamp of their last sweep as done and present. */
 int ph_import_deletions_skip_unchanged(struct ph_import_deletions *deletions,
                                        struct ph_error *err) PH_MUST_USE;
-/* Tests whether an earlier run has imported from this source into the mailbox of NAME. */
-bool ph_import_deletions_is_repeated(const struct ph_import_deletions *deletions,
-                                     const struct ph_folder_name *name);
 /* Registers an imported folder, whose keys start at KEYS_OFFSET. */
 void ph_import_deletions_add(struct ph_import_deletions *deletions, const struct ph_import_folder *into,
                              const struct ph_source_folder *folder, uint64_t keys_offset);

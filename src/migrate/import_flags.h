@@ -18,7 +18,7 @@ struct ph_import_flags {
     const uint8_t *key;
     struct ph_imported before;
     struct ph_message_kept now; /* at the source */
-    /* BEFORE is not stored yet (import_match.h). It is not known on which side the flags changed, so none is cleared. */
+    /* BEFORE is not stored yet. It is not known on which side the flags changed, so none is cleared. */
     bool is_matched;
     bool has_changed; /* set where the message here has got them */
 };

@@ -4,11 +4,71 @@
 #include "base/local.h"
 #include "db/ahead.h"
 #include "mailbox/cluster/reconcile.h"
-#include "migrate/import_existing.h"
-#include "migrate/import_match.h"
+#include "migrate/import_flags.h"
+#include "migrate/merge/digest.h"
 #include "store/message/state.h"
 
+static int note_owned(const struct ph_mailbox *mailbox, void *ctx)
+{
+    struct ph_import_batch *p = ctx;
+    ph_array_push(&p->owned,
+                  (struct ph_mailbox){mailbox->id, p->into->user, ph_arena_bytes(p->arena, mailbox->name),
+                                      mailbox->uid_validity});
+    return PH_OK;
+}
+
+struct holder {
+    const struct ph_import_batch *p;
+    const struct ph_mailbox *mailbox; /* NULL: none */
+    struct ph_message_state state;    /* only in the batch's mailbox */
+};
+
+static int note_holder(size_t index, const struct ph_message_state *state, void *ctx)
+{
+    (void)index;
+    struct holder *holder = ctx;
+    for (size_t i = 0; i < holder->p->owned.count; i++) {
+        if (ph_uuid_eq(&state->row.mailbox_id, &holder->p->owned.items[i].id)) {
+            holder->mailbox = &holder->p->owned.items[i];
+        }
+    }
+    return PH_OK;
+}
+
+/* Finds a mailbox of the account that has the message ID, preferably that of the batch. */
+static int find_holder(struct ph_import_batch *p, const struct ph_uuid *id, struct holder *out,
+                       struct ph_error *err)
+{
+    *out = (struct holder){p};
+    PH_TRY(p->exists ? ph_store_message_state_get(p->db, &p->mailbox.id, id, 1, p->arena, &out->state, err)
+                     : PH_OK);
+    if (out->state.exists) {
+        out->mailbox = &p->mailbox;
+        return PH_OK;
+    }
+    PH_TRY(p->owned.count > 0
+               ? PH_OK
+               : ph_mailbox_list(p->store->mailboxes, &(struct ph_access){.is_administrator = true},
+                                 p->into->user, note_owned, p, err));
+    return ph_store_message_state_everywhere(p->db, id, 1, p->arena, note_holder, out, err);
+}
+
 /* ---- By import records ---- */
+
+/* Removes a provisional record that no longer holds, and then returns PH_ENOTFOUND. */
+static int check_provisional(struct ph_import_batch *p, struct ph_import_item *item, struct ph_error *err)
+{
+    struct holder holder = {0};
+    PH_TRY(p->into->takes_deletions ? PH_OK : find_holder(p, &item->before.message_id, &holder, err));
+    item->is_existing = holder.mailbox != NULL;
+    if (!item->is_existing && !p->into->is_dry) {
+        struct ph_plan plan;
+        ph_plan_init(&plan, p->arena);
+        ph_store_imported_remove(&plan, &p->mailbox.id, item->record.key);
+        PH_TRY(ph_db_apply(p->db, &plan, err));
+    }
+    return item->is_existing ? PH_OK : PH_ENOTFOUND;
+}
 
 /* Checks a record that an interrupted plan left. If plans are not atomic, its message may be missing or unlisted. */
 static int look_for_begun(struct ph_import_batch *p, struct ph_import_item *item, struct ph_error *err)
@@ -41,6 +101,8 @@ int ph_import_look_up(struct ph_import_batch *p, struct ph_import_item *item, st
     }
     if (result == PH_OK && item->before.has_flags && item->before.flags == PH_IMPORTED_BEGUN) {
         result = look_for_begun(p, item, &trouble);
+    } else if (result == PH_OK && item->before.flags == PH_IMPORTED_PROVISIONAL) {
+        result = check_provisional(p, item, &trouble);
     }
     if (result == PH_OK) {
         item->outcome.fate = PH_IMPORT_PRESENT;
@@ -73,7 +135,8 @@ static int look_in_renamed(struct ph_import_batch *p, const struct ph_uuid *mail
             *err = trouble;
             return result;
         }
-        if (result == PH_OK && record.flags != PH_IMPORTED_BEGUN) {
+        if (result == PH_OK && record.flags != PH_IMPORTED_BEGUN && record.flags != PH_IMPORTED_PROVISIONAL) {
+            item->message_id = record.message_id;
             item->is_existing = true;
             item->outcome.fate = PH_IMPORT_PRESENT;
         }
@@ -100,128 +163,52 @@ int ph_import_look_up_all(struct ph_import_batch *p, struct ph_error *err)
     return result;
 }
 
-/* ---- By content ---- */
+/* ---- By partners ---- */
 
-static bool has_same_uids(const struct ph_import_batch *p)
+static int take_partner(struct ph_import_batch *p, struct ph_import_item *item, struct ph_plan *plan,
+                        struct ph_error *err)
 {
-    return p->was_adopted ||
-           (p->exists && p->into->uid_validity != 0 && p->mailbox.uid_validity == p->into->uid_validity);
-}
-
-/* Marks the new messages that the mailbox has under the same UID, so that they get import records. */
-static int pair_by_uid(struct ph_import_batch *p, struct ph_error *err)
-{
-    const struct ph_import_existing existing = {p->store->mailboxes, p->arena, p->into->user, &p->mailbox};
-    for (unsigned i = 0; i < p->count; i++) {
-        struct ph_import_item *item = &p->items[i];
-        if (item->outcome.fate != PH_IMPORT_NEW || item->is_begun) {
-            continue;
-        }
-        PH_TRY(ph_import_existing_bind(&existing, &item->record, &item->is_matched, &item->before, err));
-        if (!item->is_matched) {
-            continue;
-        }
-        /* A concurrent import may have stored this very message since the batch was looked up. */
-        struct ph_import_item again = {.record = item->record};
-        PH_TRY(ph_import_look_up(p, &again, err));
-        item->is_matched = again.outcome.fate == PH_IMPORT_NEW;
-        item->before = item->is_matched ? item->before : again.before;
-        item->outcome.fate = PH_IMPORT_PRESENT;
-        item->before.origin = p->into->origin;
-        item->message_id = item->before.message_id;
+    const struct ph_import_record *record = &item->record;
+    struct holder holder;
+    struct ph_error trouble = {0};
+    PH_TRY(find_holder(p, &record->partner, &holder, err));
+    const int result = holder.mailbox != NULL
+                           ? ph_content_digest_stored(p->store->mailboxes, holder.mailbox, &record->partner,
+                                                      &(struct ph_content_digest){0}, &trouble)
+                       : record->bond == PH_BOND_RECORDED ? PH_OK
+                                                          : PH_ENOTFOUND;
+    if (result != PH_OK) {
+        /* Any other failure must end the import: the message would be added again, perhaps under a new UIDVALIDITY. */
+        return result == PH_ENOTFOUND || result == PH_ECORRUPT ? PH_OK
+                                                               : ph_fail(err, result, "%s", trouble.text);
+    }
+    const bool verifies = p->into->wants_verify && !p->into->is_dry;
+    item->outcome = (struct ph_import_outcome){.fate = PH_IMPORT_PRESENT,
+                                               .is_verified = verifies && holder.mailbox != NULL,
+                                               .is_gone = verifies && holder.mailbox == NULL};
+    item->message_id = record->partner;
+    item->is_existing = true;
+    item->is_matched = record->bond == PH_BOND_RECORDED;
+    item->before = (struct ph_imported){
+        record->partner, true,
+        item->is_matched ? ph_import_flags_number(holder.state.exists ? &holder.state.kept : &record->kept)
+                         : PH_IMPORTED_PROVISIONAL,
+        p->into->origin};
+    if (record->bond == PH_BOND_PROVISIONAL && !p->into->is_dry) {
+        ph_store_imported_add(plan, &p->mailbox.id, record->key, &item->before);
     }
     return PH_OK;
 }
 
-/* Marks the new messages that the account still has from before they were exported. A damaged one counts as missing. */
-static int find_existing(struct ph_import_batch *p, struct ph_error *err)
+int ph_import_take_partners(struct ph_import_batch *p, struct ph_error *err)
 {
-    struct ph_import_existing existing = {p->store->mailboxes, p->arena, p->into->user,
-                                          has_same_uids(p) ? &p->mailbox : NULL};
+    struct ph_plan plan;
+    ph_plan_init(&plan, p->arena);
     for (unsigned i = 0; i < p->count; i++) {
-        if (p->items[i].outcome.fate == PH_IMPORT_NEW && !p->items[i].is_begun) {
-            ph_import_existing_read_ahead(&existing, &p->items[i].record);
-        }
-    }
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
         struct ph_import_item *item = &p->items[i];
-        const struct ph_mailbox *mailbox = NULL;
-        struct ph_uuid id;
-        uint8_t digest[PH_DIGEST_BYTES];
-        if (item->outcome.fate == PH_IMPORT_NEW && !item->is_begun) {
-            result = ph_import_existing_find(&existing, &item->record, &mailbox, &id, err);
-        }
-        if (result == PH_OK && mailbox != NULL &&
-            ph_import_stored_digest(p->store->mailboxes, mailbox, &id, digest, &(struct ph_error){0}) ==
-                PH_OK &&
-            memcmp(digest, item->record.digest, sizeof digest) == 0) {
-            item->is_existing = true;
-            item->message_id = id;
-            item->outcome.fate = PH_IMPORT_PRESENT;
-            item->outcome.is_verified = p->into->wants_verify && !p->into->is_dry;
+        if (item->outcome.fate == PH_IMPORT_NEW && !item->is_begun && item->record.bond != PH_BOND_NONE) {
+            PH_TRY(take_partner(p, item, &plan, err));
         }
     }
-    ph_db_ahead_drop();
-    ph_import_existing_fini(&existing);
-    return result;
-}
-
-/* Marks the candidates that are a message of the batch, so that none is also paired with its twin. */
-static void claim_candidates(const struct ph_import_batch *p)
-{
-    for (unsigned i = 0; i < p->count; i++) {
-        for (size_t k = 0; p->items[i].outcome.fate == PH_IMPORT_PRESENT && k < p->into->candidate_count;
-             k++) {
-            p->into->candidates[k].is_matched |=
-                ph_uuid_eq(&p->into->candidates[k].id, &p->items[i].message_id);
-        }
-    }
-}
-
-/* Marks the new messages that have the content of a candidate. */
-static int pair_by_content(struct ph_import_batch *p, struct ph_error *err)
-{
-    struct ph_import_match *matches = ph_arena_zalloc(p->arena, (p->count + 1) * sizeof *matches);
-    struct ph_import_item **items =
-        ph_arena_alloc(p->arena, (p->count + 1) * sizeof(struct ph_import_item *));
-    size_t count = 0;
-    for (unsigned i = 0; i < p->count; i++) {
-        /* A mail program can leave a deleted copy in its file. That must not mark the stored message as deleted. */
-        const bool is_leftover =
-            p->items[i].record.uid == 0 && (p->items[i].record.kept.flags & PH_FLAG_DELETED) != 0;
-        if (p->items[i].outcome.fate == PH_IMPORT_NEW && !p->items[i].is_begun && !is_leftover) {
-            items[count] = &p->items[i];
-            matches[count++] = (struct ph_import_match){
-                .record = &p->items[i].record, .batch = p->batch, .offset = p->items[i].offset};
-        }
-    }
-    claim_candidates(p);
-    const int result = ph_import_match(p->store->mailboxes, &p->mailbox, p->into->origin, p->into->candidates,
-                                       p->into->candidate_count, matches, count, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        if (matches[i].is_found) {
-            items[i]->is_matched = true;
-            items[i]->outcome.fate = PH_IMPORT_PRESENT;
-            items[i]->before = matches[i].imported;
-            items[i]->message_id = matches[i].imported.message_id;
-        }
-    }
-    return result;
-}
-
-int ph_import_find_stored(struct ph_import_batch *p, struct ph_error *err)
-{
-    const struct ph_import_into *into = p->into;
-    /* In a copy of the mailbox, only the UID identifies a message: one with the same content may be its twin. */
-    if (into->is_after_export && !into->is_dry && has_same_uids(p)) {
-        return pair_by_uid(p, err);
-    }
-    PH_TRY(into->adds_copies || !into->may_be_export ? PH_OK : find_existing(p, err));
-    if (into->pairs_uids && !into->may_be_export && p->exists &&
-        p->mailbox.uid_validity == into->uid_validity) {
-        PH_TRY(pair_by_uid(p, err));
-    }
-    PH_TRY(into->candidate_count == 0 ? PH_OK : pair_by_content(p, err));
-    return into->adds_copies || into->may_be_export ? PH_OK : find_existing(p, err);
+    return plan.count == 0 ? PH_OK : ph_db_apply(p->db, &plan, err);
 }

@@ -7,6 +7,7 @@
 #ifndef PH_MIGRATE_IMPORT_PRESENT_H
 #define PH_MIGRATE_IMPORT_PRESENT_H
 
+#include "base/array.h"
 #include "migrate/import_store.h"
 #include "migrate/import_wire.h"
 #include "mime/summary.h"
@@ -18,8 +19,8 @@ struct ph_import_item {
     struct ph_uuid message_id;
     struct ph_imported before; /* of one that is present, or was begun */
     bool is_begun;
-    bool is_existing; /* present without an import record in this mailbox, and not verified again */
-    bool is_matched;  /* gets its import record in this batch: see import_match.h */
+    bool is_existing; /* present, but neither verified nor given new flags by its key */
+    bool is_matched;  /* gets its import record in this batch */
     struct ph_import_outcome outcome;
 };
 
@@ -32,8 +33,8 @@ struct ph_import_batch {
     struct ph_mailbox mailbox;
     uint64_t uid_limit; /* UIDs up to it are kept; 0: none */
     bool exists;
-    bool is_renewed;  /* got a new UIDVALIDITY in this batch */
-    bool was_adopted; /* from this source, even if its UIDVALIDITY was renewed since */
+    bool is_renewed;                   /* got a new UIDVALIDITY in this batch */
+    PH_ARRAY(struct ph_mailbox) owned; /* the account's mailboxes, read on first use */
     struct ph_import_item *items;
     unsigned count;
     struct ph_summary summary;
@@ -44,7 +45,7 @@ int ph_import_look_up(struct ph_import_batch *p, struct ph_import_item *item,
                       struct ph_error *err) PH_MUST_USE;
 /* Does that for all items, and also reads the records of the mailboxes that were renamed. */
 int ph_import_look_up_all(struct ph_import_batch *p, struct ph_error *err) PH_MUST_USE;
-/* Marks the new messages that the account has without an import record. */
-int ph_import_find_stored(struct ph_import_batch *p, struct ph_error *err) PH_MUST_USE;
+/* Marks the new messages whose partners are usable. */
+int ph_import_take_partners(struct ph_import_batch *p, struct ph_error *err) PH_MUST_USE;
 
 #endif

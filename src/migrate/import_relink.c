@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "migrate/import_relink.h"
 
+#include <stdlib.h>
+
 #include "base/array.h"
 #include "base/local.h"
 #include "base/mem.h"
+#include "store/account/arrivals.h"
 #include "store/message/state.h"
 
 enum { CHUNK = 256 };
@@ -107,7 +110,7 @@ static int find_messages(struct records *records, struct ph_error *err)
     return PH_OK;
 }
 
-static int remove_stale(const struct records *records, bool detaches_others, struct ph_error *err)
+static int remove_stale(const struct records *records, struct ph_error *err)
 {
     const struct ph_import_link *link = records->link;
     for (size_t at = 0; at < records->all.count; at += CHUNK) {
@@ -118,7 +121,7 @@ static int remove_stale(const struct records *records, bool detaches_others, str
             const struct record *one = &records->all.items[i];
             if (one->is_stale) {
                 ph_store_imported_remove(&plan, &link->mailbox->id, one->key);
-            } else if (detaches_others && one->has_message) {
+            } else if (one->has_message) {
                 const struct ph_imported detached = {one->imported.message_id, true, PH_IMPORTED_DETACHED};
                 ph_store_imported_set_flags(&plan, &link->mailbox->id, one->key, &detached);
             }
@@ -136,18 +139,18 @@ int ph_import_relink_exported(const struct ph_import_link *link, uint32_t uid_va
     PH_TRY(mark_by_maildir(&records, err));
     set_by_imap(&records, true);
     mark_folder(&records, link->origin);
-    PH_TRY(remove_stale(&records, true, err));
+    PH_TRY(remove_stale(&records, err));
     return ph_import_clear_notes(link, err);
 }
 
-/* Tests whether the mailbox has no record from this origin, but one that may come from the other kind of source. */
-static bool may_have_switched(const struct records *records)
+/* Tests whether the mailbox has a record that may come from the other kind of source, and none that is current from this origin. */
+static bool may_have_switched(const struct records *records, bool is_alias)
 {
     const int64_t own = records->link->origin;
     bool has_other = false;
     for (size_t i = 0; i < records->all.count; i++) {
         const int64_t origin = records->all.items[i].imported.origin;
-        if (origin == own) {
+        if (origin == own && !is_alias) {
             return false;
         }
         has_other |= origin != 0 && is_by_imap(records, origin) != is_by_imap(records, own);
@@ -155,46 +158,73 @@ static bool may_have_switched(const struct records *records)
     return has_other;
 }
 
-static int check_switch(const struct records *records, bool takes_deletions, struct ph_error *err)
+static int by_message(const void *a, const void *b)
 {
-    const char *before = is_by_imap(records, records->link->origin) ? "from its Maildir" : "over IMAP";
-    size_t stale = 0;
+    return ph_uuid_compare(&((const struct record *)a)->imported.message_id,
+                           &((const struct record *)b)->imported.message_id);
+}
+
+static int note_arrival(const struct ph_arrival *arrival, void *ctx)
+{
+    const struct records *records = ctx;
+    const struct record wanted = {.imported.message_id = arrival->message_id};
+    struct record *found =
+        bsearch(&wanted, records->all.items, records->all.count, sizeof wanted, by_message);
+    if (found != NULL) {
+        found->has_message = true;
+    }
+    return PH_OK;
+}
+
+static int check_switch(struct records *records, struct ph_error *err)
+{
+    const struct ph_import_link *link = records->link;
+    struct record *all = records->all.items;
+    qsort(all, records->all.count, sizeof *all, by_message);
+    PH_TRY(ph_store_arrivals_list(ph_mailboxes_db(link->mailboxes), link->mailbox->user, note_arrival,
+                                  records, err));
     size_t missing = 0;
-    for (size_t i = 0; i < records->all.count; i++) {
-        const struct record *one = &records->all.items[i];
-        stale += one->is_stale ? 1 : 0;
-        missing += one->is_stale && !one->has_message ? 1 : 0;
+    for (size_t i = 0, end = 0; i < records->all.count; i = end) {
+        bool is_stale = false;
+        bool is_known = false;
+        for (; end < records->all.count && by_message(&all[i], &all[end]) == 0; end++) {
+            is_stale |= all[end].is_stale;
+            is_known |= all[end].has_message;
+        }
+        missing += is_stale && !is_known ? 1 : 0;
     }
-    if (missing > 0) {
-        return ph_fail(
-            err, PH_EINVALID,
-            "not imported: it was imported %s before, and mail that was moved or deleted here since (%zu) would "
-            "come back: keep the earlier source, or accept that once with --delete --force",
-            before, missing);
-    }
-    return stale == 0 || !takes_deletions
+    return missing == 0
                ? PH_OK
                : ph_fail(
                      err, PH_EINVALID,
-                     "not imported: it was imported %s before, and --delete would miss what was moved or deleted there since: "
-                     "import from the earlier source once more, then from this one with --delete --force",
-                     before);
+                     "not imported: it was imported %s before, and mail that was moved or deleted here since (%zu) may "
+                     "come back: keep the earlier source, or accept that once with --delete --force",
+                     is_by_imap(records, link->origin) ? "from its Maildir" : "over IMAP", missing);
 }
 
 int ph_import_relink_switched(const struct ph_import_link *link, struct ph_import_switch how,
-                              bool *out_has_switched, struct ph_error *err)
+                              struct ph_error *err)
 {
     PH_LOCAL(records_fini) struct records records = {link, how.uid_validity};
+    int64_t alias_of = 0;
     PH_TRY(read_records(&records, err));
-    if (!may_have_switched(&records)) {
-        return ph_import_has_switched(link, out_has_switched, err);
+    PH_TRY(ph_import_read_alias(link, link->origin, &alias_of, err));
+    if (!may_have_switched(&records, alias_of != 0)) {
+        return PH_OK;
     }
     PH_TRY(find_messages(&records, err));
     const bool is_imap = is_by_imap(&records, link->origin);
     PH_TRY(is_imap ? mark_by_maildir(&records, err) : PH_OK);
     set_by_imap(&records, !is_imap);
-    PH_TRY(how.is_forced ? PH_OK : check_switch(&records, how.takes_deletions, err));
-    *out_has_switched = true;
-    PH_TRY(how.is_dry || is_imap ? PH_OK : ph_import_note_switch(link, err));
-    return how.is_dry ? PH_OK : remove_stale(&records, false, err);
+    PH_TRY(how.is_forced ? PH_OK : check_switch(&records, err));
+    for (size_t i = 0; !how.is_dry && i < records.all.count; i++) {
+        const int64_t origin = records.all.items[i].imported.origin;
+        if (records.all.items[i].is_stale) {
+            PH_TRY(ph_import_note_alias(link, origin, how.uid_next, err));
+            for (size_t k = i; k < records.all.count; k++) {
+                records.all.items[k].is_stale &= records.all.items[k].imported.origin != origin;
+            }
+        }
+    }
+    return PH_OK;
 }

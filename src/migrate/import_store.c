@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include <openssl/evp.h>
+
 #include "base/future.h"
 #include "base/local.h"
 #include "base/mem.h"
@@ -16,7 +18,6 @@
 #include "mailbox/tree/adopt.h"
 #include "mailbox/user/quota.h"
 #include "migrate/import_flags.h"
-#include "migrate/import_match.h"
 #include "migrate/import_present.h"
 #include "migrate/import_sweep.h"
 #include "migrate/merge/digest.h"
@@ -88,9 +89,8 @@ static int open_mailbox(struct ph_import_batch *p, struct ph_error *err)
     }
     struct ph_import_state state;
     result = ph_store_import_get(p->db, &p->mailbox.id, &state, &trouble);
-    p->was_adopted =
-        result == PH_OK && p->into->uid_validity != 0 && state.uid_validity == p->into->uid_validity;
-    if (p->was_adopted && p->mailbox.uid_validity == p->into->uid_validity) {
+    if (result == PH_OK && state.uid_validity == p->into->uid_validity &&
+        p->mailbox.uid_validity == state.uid_validity) {
         p->uid_limit = state.uid_limit;
     }
     if (result != PH_OK && result != PH_ENOTFOUND) {
@@ -432,7 +432,7 @@ static int take_flags(struct ph_import_batch *p, struct ph_error *err)
     size_t count = 0;
     for (unsigned i = 0; i < p->count; i++) {
         struct ph_import_item *item = &p->items[i];
-        if (item->outcome.fate == PH_IMPORT_PRESENT && !item->is_existing &&
+        if (item->outcome.fate == PH_IMPORT_PRESENT && (!item->is_existing || item->is_matched) &&
             item->before.flags != PH_IMPORTED_DETACHED) {
             items[count] = item;
             list[count++] = (struct ph_import_flags){item->record.key, item->before, item->record.kept,
@@ -455,18 +455,52 @@ static int take_flags(struct ph_import_batch *p, struct ph_error *err)
     return PH_OK;
 }
 
+/* Compares a stored message with the source's SHA-256. */
+static int compare_stored(const struct ph_import_batch *p, const struct ph_import_item *item,
+                          bool *out_is_same, struct ph_error *err)
+{
+    struct ph_message_reader reader;
+    PH_TRY(
+        ph_message_open(p->store->mailboxes, &administrator, &p->mailbox, &item->message_id, &reader, err));
+    PH_LOCAL_BUF(piece, (size_t)4 * PIECE_BYTES);
+    EVP_MD_CTX *context = EVP_MD_CTX_new();
+    uint8_t digest[PH_DIGEST_BYTES];
+    bool is_ok = context != NULL && EVP_DigestInit_ex(context, EVP_sha256(), NULL) == 1;
+    int result = PH_OK;
+    do {
+        ph_buf_clear(&piece);
+        result = ph_message_read(p->store->mailboxes, &reader, PIECE_BYTES, &piece, err);
+        is_ok = is_ok && EVP_DigestUpdate(context, piece.ptr, piece.len) == 1;
+    } while (result == PH_OK && piece.len > 0);
+    if (!is_ok || EVP_DigestFinal_ex(context, digest, NULL) != 1) {
+        ph_out_of_memory();
+    }
+    EVP_MD_CTX_free(context);
+    ph_message_close(&reader);
+    *out_is_same = result == PH_OK && memcmp(digest, item->record.digest, sizeof digest) == 0;
+    return result;
+}
+
+/* A message that was present may have come from another format. */
+static bool has_same_content(const struct ph_import_batch *p, const struct ph_import_item *item)
+{
+    struct ph_content_hash source;
+    struct ph_content_digest stored;
+    struct ph_error ignored = {0};
+    return item->outcome.fate == PH_IMPORT_PRESENT &&
+           ph_content_hash_spool(p->batch, item->offset, item->record.octets, &source, &ignored) == PH_OK &&
+           ph_content_digest_stored(p->store->mailboxes, &p->mailbox, &item->message_id, &stored, &ignored) ==
+               PH_OK &&
+           memcmp(&source.digest, &stored, sizeof stored) == 0;
+}
+
 static int verify(struct ph_import_batch *p, struct ph_import_item *item, struct ph_error *err)
 {
-    uint8_t digest[PH_DIGEST_BYTES];
     struct ph_error trouble = {0};
-    int result =
-        ph_import_stored_digest(p->store->mailboxes, &p->mailbox, &item->message_id, digest, &trouble);
+    bool is_same = false;
+    int result = compare_stored(p, item, &is_same, &trouble);
     if (result == PH_OK) {
-        struct ph_import_match match = {.record = &item->record, .batch = p->batch, .offset = item->offset};
-        item->outcome.is_verified =
-            memcmp(digest, item->record.digest, sizeof digest) == 0 ||
-            (item->outcome.fate == PH_IMPORT_PRESENT &&
-             ph_import_is_takeout_copy(p->store->mailboxes, &p->mailbox, &item->message_id, &match));
+        item->outcome.is_verified = is_same || has_same_content(p, item);
         item->outcome.why = item->outcome.is_verified ? NULL : "the stored message differs from the source";
     } else if (result == PH_ENOTFOUND && item->outcome.fate == PH_IMPORT_PRESENT) {
         item->outcome.is_gone = true;
@@ -538,9 +572,7 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     result = result == PH_OK ? open_mailbox(&p, err) : result;
     result = result == PH_OK ? ph_import_look_up_all(&p, err) : result;
     (void)ph_db_set_everywhere(was_everywhere);
-    if (result == PH_OK && !into->only_looks) {
-        result = ph_import_find_stored(&p, err);
-    }
+    result = result == PH_OK ? ph_import_take_partners(&p, err) : result;
     if (result == PH_OK && !into->is_dry && p.exists) {
         result = take_flags(&p, err);
     }
@@ -550,8 +582,10 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
         result = result == PH_OK ? finish_all(&p, err) : result;
     }
     for (unsigned i = 0; result == PH_OK && i < p.count; i++) {
+        p.items[i].outcome.message_id = p.items[i].message_id;
         outcome(ctx, i, &p.items[i].outcome);
     }
+    ph_array_fini(&p.owned);
     ph_summary_fini(&p.summary);
     (void)ph_db_set_bulk(was_bulk);
     return result;

@@ -108,8 +108,6 @@ static int each(void *ctx, struct ph_bytes key, const struct ph_imported *import
 
 static const char FOLDER_NOTE[] = "folder note";
 static const char STAMP_NOTE[] = "stamp note";
-static const char SWITCH_NOTE[] = "switch note";
-static const char RESTORE_NOTE[] = "restore note";
 static const char NAME_NOTE[] = "name note";
 static const char ALIAS_NOTE[] = "alias note";
 
@@ -186,43 +184,14 @@ int ph_import_read_name(const struct ph_import_link *link, int64_t *out_hash, st
     return PH_OK;
 }
 
-int ph_import_is_alias(const struct ph_import_link *link, int64_t origin, bool *out_is_alias,
-                       struct ph_error *err)
+int ph_import_read_alias(const struct ph_import_link *link, int64_t origin, int64_t *out_alias_of,
+                         struct ph_error *err)
 {
     struct key key;
     struct ph_imported note;
     PH_TRY(get_note(&(struct ph_import_link){link->mailboxes, link->mailbox, origin}, ALIAS_NOTE, &key, &note,
                     err));
-    *out_is_alias = note.flags != 0 && note.flags == link->origin >> 32;
-    return PH_OK;
-}
-
-int ph_import_note_switch(const struct ph_import_link *link, struct ph_error *err)
-{
-    return set_note(link, SWITCH_NOTE, 1, err);
-}
-
-int ph_import_has_switched(const struct ph_import_link *link, bool *out_has_switched, struct ph_error *err)
-{
-    struct key key;
-    struct ph_imported note;
-    PH_TRY(get_note(link, SWITCH_NOTE, &key, &note, err));
-    *out_has_switched = note.flags != 0;
-    return PH_OK;
-}
-
-int ph_import_note_restore(const struct ph_import_link *link, struct ph_error *err)
-{
-    return set_note(&(struct ph_import_link){link->mailboxes, link->mailbox}, RESTORE_NOTE, 1, err);
-}
-
-int ph_import_has_restore(const struct ph_import_link *link, bool *out_has_restore, struct ph_error *err)
-{
-    struct key key;
-    struct ph_imported note;
-    PH_TRY(
-        get_note(&(struct ph_import_link){link->mailboxes, link->mailbox}, RESTORE_NOTE, &key, &note, err));
-    *out_has_restore = note.flags != 0;
+    *out_alias_of = note.flags;
     return PH_OK;
 }
 
@@ -284,6 +253,17 @@ int ph_import_note_counters(const struct ph_import_link *link, struct ph_source_
     return counters.modseq == 0 ? PH_OK : set_note(&folder, MODSEQ_NOTE, (int64_t)counters.modseq, err);
 }
 
+int ph_import_note_alias(const struct ph_import_link *link, int64_t origin, uint64_t uid_next,
+                         struct ph_error *err)
+{
+    const struct ph_import_link alias = {link->mailboxes, link->mailbox, origin, origin};
+    const struct ph_import_link folder = folder_link(link);
+    bool is_older = false;
+    PH_TRY(has_gone_back(&alias, (struct ph_source_counters){uid_next}, &is_older, err));
+    PH_TRY(is_older ? set_note(&folder, UID_NEXT_NOTE, GONE_BACK, err) : PH_OK);
+    return set_note(&alias, ALIAS_NOTE, link->origin >> 32, err);
+}
+
 int ph_import_note_new_uid(const struct ph_import_link *link, uint64_t uid, struct ph_error *err)
 {
     const struct ph_import_link folder = folder_link(link);
@@ -297,7 +277,6 @@ int ph_import_clear_notes(const struct ph_import_link *link, struct ph_error *er
 {
     const struct ph_import_link folder = folder_link(link);
     PH_TRY(set_note(link, STAMP_NOTE, 0, err));
-    PH_TRY(set_note(link, SWITCH_NOTE, 0, err));
     PH_TRY(set_note(link, FOLDER_NOTE, 0, err));
     PH_TRY(set_note(&folder, SWEPT_NOTE, 0, err));
     PH_TRY(set_note(&folder, MODSEQ_NOTE, 0, err));
@@ -336,20 +315,6 @@ static int compare(void *ctx, struct ph_bytes key, const struct ph_imported *imp
     comparing->has_these |= imported->origin == comparing->origin;
     comparing->has_earlier |= is_same_folder && imported->origin != comparing->origin;
     return 0;
-}
-
-int ph_import_check_names(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
-                          struct ph_error *err)
-{
-    struct comparing comparing = {.origin = origin};
-    int result = ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, compare, &comparing, err);
-    return result == PH_OK && comparing.has_earlier && !comparing.has_these
-               ? ph_fail(
-                     err, PH_EINVALID,
-                     "its UIDVALIDITY changed since the last import, so every message would be "
-                     "duplicated: replace the earlier messages with --delete (not in INBOX), or import into "
-                     "another mailbox with --mailbox")
-               : result;
 }
 
 int ph_import_is_recreated(const struct ph_import_link *link, uint32_t uid_validity, bool *out_is_recreated,
@@ -474,8 +439,10 @@ static int read_records(struct ph_import_sweep *request, struct sweep *sweep, st
     for (size_t i = 0; i < sweep->others.count; i++) {
         struct other *other = &sweep->others.items[i];
         const struct ph_import_link alias = {link->mailboxes, link->mailbox, other->origin};
-        PH_TRY(ph_import_is_alias(link, other->origin, &other->is_alias, err));
-        other->is_alias |= request->accepts_aliases && other->at_source > 0;
+        int64_t alias_of = 0;
+        PH_TRY(ph_import_read_alias(link, other->origin, &alias_of, err));
+        other->is_alias =
+            alias_of == link->origin >> 32 || (request->accepts_aliases && other->at_source > 0);
         PH_TRY(other->is_alias && !request->is_dry ? set_note(&alias, ALIAS_NOTE, link->origin >> 32, err)
                                                    : PH_OK);
         request->foreign += other->is_alias ? 0 : other->at_source;

@@ -45,17 +45,12 @@ int ph_import_note_name(const struct ph_import_link *link, struct ph_bytes name,
                         struct ph_error *err) PH_MUST_USE;
 int ph_import_read_name(const struct ph_import_link *link, int64_t *out_hash,
                         struct ph_error *err) PH_MUST_USE;
-/* Tests whether ORIGIN is an accepted alias of the folder. */
-int ph_import_is_alias(const struct ph_import_link *link, int64_t origin, bool *out_is_alias,
-                       struct ph_error *err) PH_MUST_USE;
-/* Notes that the folder was imported by another kind of source before (import_relink.h), and tests for that note. */
-int ph_import_note_switch(const struct ph_import_link *link, struct ph_error *err) PH_MUST_USE;
-int ph_import_has_switched(const struct ph_import_link *link, bool *out_has_switched,
-                           struct ph_error *err) PH_MUST_USE;
-/* Notes for all sources that a restore adds mail to the mailbox, and tests for that note. Such mail has lost its import records. */
-int ph_import_note_restore(const struct ph_import_link *link, struct ph_error *err) PH_MUST_USE;
-int ph_import_has_restore(const struct ph_import_link *link, bool *out_has_restore,
-                          struct ph_error *err) PH_MUST_USE;
+/* Reads the upper half of the origin of which ORIGIN is an accepted alias, or 0. */
+int ph_import_read_alias(const struct ph_import_link *link, int64_t origin, int64_t *out_alias_of,
+                         struct ph_error *err) PH_MUST_USE;
+/* Accepts ORIGIN as an alias. If the folder had a higher UIDNEXT there than UID_NEXT, it has gone back. */
+int ph_import_note_alias(const struct ph_import_link *link, int64_t origin, uint64_t uid_next,
+                         struct ph_error *err) PH_MUST_USE;
 /* Sets all notes of the source and its folder to 0. */
 int ph_import_clear_notes(const struct ph_import_link *link, struct ph_error *err) PH_MUST_USE;
 /* A missing note is 0. */
@@ -84,10 +79,6 @@ struct ph_import_sweep {
 
 /* PH_EINVALID: the keys are malformed. */
 int ph_import_sweep(struct ph_import_sweep *request, struct ph_error *err) PH_MUST_USE;
-/* PH_EINVALID: MAILBOX has messages of ORIGIN's folder, and of all of them the names there have changed since (source.h), so that none
- * would be known again. */
-int ph_import_check_names(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
-                          struct ph_error *err) PH_MUST_USE;
 
 /* Tests whether messages were imported into MAILBOX from the folder ORIGIN, under any UIDVALIDITY. */
 int ph_import_has_origin(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,

@@ -40,6 +40,10 @@ void ph_import_record_put(struct ph_buf *out, const struct ph_source_message *me
     put_id(out, "< ", &message->first_id);
     put_id(out, "! ", &message->vault_mailbox_id);
     put_id(out, "# ", &message->vault_message_id);
+    if (message->bond != PH_BOND_NONE) {
+        put_id(out, "= ", &message->partner);
+        ph_buf_printf(out, "%d ", (int)message->bond);
+    }
     put_hex(out, message->key, sizeof message->key);
     ph_buf_byte(out, ' ');
     put_hex(out, message->digest, sizeof message->digest);
@@ -124,16 +128,21 @@ int ph_import_record_parse(struct ph_bytes line, struct ph_import_record *out, s
 {
     enum { ALL_FLAGS = 63 };
     uint64_t flags = 0;
+    uint64_t bond = PH_BOND_NONE;
     *out = (struct ph_import_record){.has_former_key = ph_bytes_starts(line, PH_BYTES("~ "))};
     bool is_right =
         take_optional(&line, "~ ", out->former_key, sizeof out->former_key) &&
         take_optional(&line, "< ", out->first_id.b, PH_UUID_BYTES) &&
         take_optional(&line, "! ", out->vault_mailbox_id.b, PH_UUID_BYTES) &&
         take_optional(&line, "# ", out->vault_message_id.b, PH_UUID_BYTES) &&
+        (!ph_bytes_starts(line, PH_BYTES("= ")) ||
+         (take_optional(&line, "= ", out->partner.b, PH_UUID_BYTES) &&
+          take_number(&line, PH_BOND_UNRECORDED, &bond))) &&
         take_hex(&line, out->key, sizeof out->key) && take_hex(&line, out->digest, sizeof out->digest) &&
         take_number(&line, INT64_MAX, &out->octets) && take_number(&line, UINT32_MAX, &out->uid) &&
         take_date(&line, &out->internal_date_ms) && take_date(&line, &out->save_date_ms) &&
         take_number(&line, ALL_FLAGS, &flags) && take_uidl(&line, &out->kept.uidl) && are_keywords(line);
+    out->bond = (enum ph_import_bond)bond;
     out->kept.flags = (unsigned)flags;
     out->kept.keywords = line;
     return is_right ? PH_OK : ph_fail(err, PH_EINVALID, "the import batch has a malformed message line");

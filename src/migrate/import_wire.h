@@ -2,7 +2,8 @@
 /*
  * Messages on their way from an importing command to whoever has the store: one line, then the octets.
  *
- *     [~ FORMER_KEY] [< FIRST_ID] [! VAULT_MAILBOX_ID] [# VAULT_MESSAGE_ID] KEY DIGEST OCTETS UID DATE SAVED FLAGS UIDL [KEYWORD]...
+ *     [~ FORMER_KEY] [< FIRST_ID] [! VAULT_MAILBOX_ID] [# VAULT_MESSAGE_ID] [= PARTNER BOND]
+ *         KEY DIGEST OCTETS UID DATE SAVED FLAGS UIDL [KEYWORD]...
  *
  * The keys, the ids and DIGEST are hexadecimal, DATE and SAVED milliseconds of Unix time (SAVED 0: not known), FLAGS the bits of enum ph_flag,
  * UIDL "=" and the UIDL, "-" for none. A pure parser.
@@ -23,9 +24,11 @@ struct ph_import_record {
     int64_t save_date_ms;
     bool has_former_key;
     uint8_t former_key[PH_IMPORT_KEY_BYTES];
-    struct ph_uuid first_id; /* these three are those of struct ph_source_message */
+    struct ph_uuid first_id; /* these five are those of struct ph_source_message */
     struct ph_uuid vault_mailbox_id;
     struct ph_uuid vault_message_id;
+    struct ph_uuid partner;
+    enum ph_import_bond bond;
     struct ph_message_kept kept; /* views of the line */
 };
 

@@ -72,6 +72,8 @@ static void test_what_is_written_is_read(void **state)
         .first_id = {{3}},
         .vault_mailbox_id = {{4}},
         .vault_message_id = {{5}},
+        .partner = {{6}},
+        .bond = PH_BOND_PROVISIONAL,
         .kept = {.flags = 5, .keywords = PH_BYTES("a b"), .uidl = PH_BYTES("x=y")},
         .uid = 4294967295,
         .internal_date_ms = 1,
@@ -87,6 +89,8 @@ static void test_what_is_written_is_read(void **state)
     assert_true(ph_uuid_eq(&record.first_id, &message.first_id));
     assert_true(ph_uuid_eq(&record.vault_mailbox_id, &message.vault_mailbox_id));
     assert_true(ph_uuid_eq(&record.vault_message_id, &message.vault_message_id));
+    assert_true(ph_uuid_eq(&record.partner, &message.partner));
+    assert_int_equal(record.bond, message.bond);
     assert_int_equal(record.octets, 77);
     assert_int_equal(record.uid, message.uid);
     assert_true(ph_bytes_eq(record.kept.keywords, message.kept.keywords));

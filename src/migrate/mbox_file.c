@@ -25,8 +25,8 @@
 #include "migrate/format/gmail_labels.h"
 #include "migrate/format/mbox.h"
 #include "migrate/format/packing.h"
-#include "migrate/format/takeout_digest.h"
 #include "migrate/format/uidl_format.h"
+#include "migrate/merge/digest.h"
 #include "migrate/uid_doubles.h"
 
 enum { PIECE_BYTES = 1 << 17, LOCK_TRIES = 50, LOCK_PAUSE_US = 100000, LOCK_FILE_SECONDS = 300 };
@@ -378,15 +378,12 @@ static void make_key(struct ph_mbox_file *mbox, const uint8_t digest[PH_DIGEST_B
 static int set_key(struct ph_mbox_file *mbox, struct ph_source_message *out, struct ph_error *err)
 {
     struct ph_spool *content = &mbox->source->sink.spool;
-    const enum ph_takeout_writer writer = ph_takeout_writer_of(content);
-    out->is_numbered = true;
-    out->is_converted = writer != PH_WRITER_OTHER;
-    out->has_former_key = writer == PH_WRITER_READPST;
+    out->has_former_key = ph_content_is_from_readpst(content);
     make_key(mbox, out->digest, out->has_former_key ? out->former_key : out->key);
     if (out->has_former_key) {
-        struct ph_takeout_digest stable;
-        PH_TRY(ph_takeout_digest_of(content, 0, content->size, &stable, err));
-        make_key(mbox, stable.bytes, out->key);
+        struct ph_content_hash stable;
+        PH_TRY(ph_content_hash_spool(content, 0, content->size, &stable, err));
+        make_key(mbox, stable.sha256, out->key);
     }
     return PH_OK;
 }
@@ -406,6 +403,7 @@ static void describe(struct ph_mbox_file *mbox, struct ph_source_message *out)
     out->uid = has_uid ? message->uid : 0;
     find_uidl(mbox, out->uid);
     out->where = mbox->where;
+    out->is_exported = message->uid != 0 && message->uidl.len > 0;
     out->is_from_gmail = message->has_labels;
     out->content = &mbox->source->sink.spool;
     out->kept = (struct ph_message_kept){

@@ -10,7 +10,6 @@
 #include "migrate/format/emlx.h"
 #include "migrate/format/mbox.h"
 #include "migrate/format/mbox_separator.h"
-#include "migrate/format/takeout_digest.h"
 #include "migrate/message_file.h"
 
 enum { METADATA_BYTES = 1 << 20 }; /* the most that a file holds besides its message */
@@ -185,7 +184,6 @@ int ph_saved_message_read(struct ph_source *source, const struct ph_saved_messag
         return result;
     }
     ph_import_key("eml", ph_bytes_str(saved->name), out_message->digest, out_message->key);
-    out_message->is_converted = ph_takeout_writer_of(out_message->content) == PH_WRITER_READPST;
     out_message->kept.keywords = ph_buf_view(keywords);
     if (out_message->internal_date_ms == 0) {
         /* The time of the file is only that of the export. */

@@ -17,8 +17,8 @@ struct ph_source_kind {
     int (*next_subscription)(struct ph_source *source, struct ph_bytes *out_name, struct ph_error *err);
     int (*next_listed)(struct ph_source *source, struct ph_source_message *out_message, struct ph_error *err);
     void (*want)(struct ph_source *source, size_t index);
-    /* NULL in a source without an identity. The last three are optional. */
     void (*rewind)(struct ph_source *source);
+    /* These three are optional. */
     int64_t (*origin_of)(struct ph_source *source, struct ph_bytes name);
     int (*confirm_gone)(struct ph_source *source, struct ph_bytes name, struct ph_error *err);
     int (*read_stamps)(struct ph_source *source, struct ph_error *err);
@@ -27,7 +27,8 @@ struct ph_source_kind {
 struct ph_source {
     const struct ph_source_kind *kind;
     struct ph_source_options options;
-    struct ph_source_reuse reuse; /* READ may be NULL */
+    void (*muted)(void *ctx, const char *where, const char *text); /* see ph_source_mute */
+    struct ph_source_reuse reuse;                                  /* READ may be NULL */
     struct ph_message_sink sink;
     struct ph_folder_names names; /* filled when the source is opened */
     uint64_t count;

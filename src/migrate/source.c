@@ -26,6 +26,7 @@ void ph_source_init(struct ph_source *source, const struct ph_source_kind *kind,
 {
     source->kind = kind;
     source->options = *options;
+    source->muted = options->problem;
     ph_message_sink_init(&source->sink, options->spool_directory, MEMORY_BYTES, options->message_max_bytes);
 }
 
@@ -293,6 +294,11 @@ static void ignore_problem(void *ctx, const char *where, const char *text)
     (void)ctx;
     (void)where;
     (void)text;
+}
+
+void ph_source_mute(struct ph_source *source, bool is_mute)
+{
+    source->options.problem = is_mute ? ignore_problem : source->muted;
 }
 
 static uint64_t sum_arrivals(const struct ph_folder_names *names)

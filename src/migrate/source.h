@@ -5,11 +5,9 @@
  *
  * Whatever cannot be read is told to PROBLEM and passed over; the rest is read all the same.
  *
- * What names a message, so that a second import knows it again (key): its format, its octets, and in a Maildir the base
- * name of its file, which stays when flags change; in a directory of .eml the file's name; in an mbox the name of the
- * file and which of the equal messages in it it is, the first, the second. So a message that stands twice in the source
- * stands twice in the store, however often the import is repeated. At an IMAP server a message is known by its mailbox, its
- * UIDVALIDITY, its UID and its date, so that nothing has to be fetched to know it again.
+ * A message's key lets a repeated import skip it. In a Maildir it is made of the content and the base name of the file, which stays when
+ * flags change; for an .eml file, of the content and the name; in an mbox, of the content, the file's name, and the number of equal
+ * messages before it. At an IMAP server it is made of the mailbox, the UIDVALIDITY, the UID and the date, so it needs no download.
  *
  * Threads: one at a time.
  */
@@ -63,8 +61,15 @@ struct ph_source_folder {
     struct ph_bytes use;    /* its special-use attribute, such as "Sent"; may be empty */
     bool ignores_deletions; /* it has an origin, but a missing message is no reason to delete one here */
     struct ph_source_counters counters;
-    bool is_export;  /* a Maildir folder of which `posthouse export` wrote every message */
-    bool lacks_uids; /* a Maildir folder in which no file has a UID */
+    bool is_export; /* a Maildir folder of which `posthouse export` wrote every message */
+};
+
+/* What the store records for a message that it already has as another one, its partner. */
+enum ph_import_bond {
+    PH_BOND_NONE,
+    PH_BOND_RECORDED,    /* it counts as imported from now on */
+    PH_BOND_PROVISIONAL, /* see PH_IMPORTED_PROVISIONAL */
+    PH_BOND_UNRECORDED,  /* nothing */
 };
 
 struct ph_source_message {
@@ -75,18 +80,19 @@ struct ph_source_message {
     uint64_t uid; /* 0: none */
     int64_t internal_date_ms;
     int64_t save_date_ms; /* 0: not known */
-    uint64_t octets;      /* only of one that is listed */
+    uint64_t octets;      /* a source sets it only for one that is listed */
     /* It is listed, but its date or a problem with its keywords is only known after the download. */
     bool needs_download;
     struct ph_spool *content; /* in CRLF form; NULL of one that is only listed */
-    bool is_converted;        /* by readpst or mutt, so another copy can have other bytes */
-    bool is_numbered;         /* its key counts the equal messages before it */
+    bool is_exported;         /* `posthouse export` has written it */
     bool has_former_key;
     uint8_t former_key[PH_IMPORT_KEY_BYTES]; /* a second key that its import record may have */
     struct ph_uuid first_id; /* its origin (store/account/arrivals.h); all zeros: it is from outside */
     /* A copy in the vault, which leaves it when this one is added; all zeros: none. */
     struct ph_uuid vault_mailbox_id;
     struct ph_uuid vault_message_id;
+    enum ph_import_bond bond;
+    struct ph_uuid partner;
     bool is_from_gmail; /* over IMAP, or by Takeout */
 };
 
@@ -130,8 +136,10 @@ int ph_source_has_changed(struct ph_source *source, bool *out_has_changed, struc
 int64_t ph_source_identity(const struct ph_source *source);
 /* Tests whether the source itself has listed a folder. An IMAP account is given an INBOX even if it lists none. */
 bool ph_source_lists_folders(const struct ph_source *source);
-/* Makes ph_source_next_folder start again. Only for a source with an identity. */
+/* Makes ph_source_next_folder start again. */
 void ph_source_rewind(struct ph_source *source);
+/* Turns the reports of problems off, or on again. */
+void ph_source_mute(struct ph_source *source, bool is_mute);
 /* Returns the origin that a folder for the mailbox NAME would have, or 0. Only its upper half is valid. */
 int64_t ph_source_origin_of(struct ph_source *source, struct ph_bytes name);
 /* Asks for a folder that is not listed. PH_EDENIED: the source does not confirm that it is gone. */

@@ -159,7 +159,7 @@ static void survey(struct files *files)
     layout->files.count = kept;
 }
 
-/* Selects the next group of the open mbox. Closes the mbox and returns false after the last. */
+/* Selects the next group of the open mbox. Returns false after the last. */
 static bool next_group(struct files *files, struct ph_source_folder *out_folder)
 {
     const struct ph_mbox_group *group;
@@ -172,9 +172,16 @@ static bool next_group(struct files *files, struct ph_source_folder *out_folder)
             &files->base.source, files->mbox_entry->path,
             "the file changed while it was read: import it again to get the remaining messages");
     }
-    ph_mbox_file_close(&files->mbox);
+    if (!files->is_one_file) {
+        ph_mbox_file_close(&files->mbox);
+    }
     files->mbox_entry = NULL;
     return false;
+}
+
+static void rewind_folders(struct ph_source *source)
+{
+    ((struct files *)source)->end = 0;
 }
 
 static int next_folder(struct ph_source *source, struct ph_source_folder *out_folder, struct ph_error *err)
@@ -250,8 +257,10 @@ static void free_files(struct ph_source *source)
     free(files);
 }
 
-static const struct ph_source_kind eml_kind = {"eml", next_folder, next_message, free_files};
-static const struct ph_source_kind mbox_kind = {"mbox", next_folder, next_message, free_files};
+static const struct ph_source_kind eml_kind = {"eml", next_folder, next_message, free_files,
+                                               .rewind = rewind_folders};
+static const struct ph_source_kind mbox_kind = {"mbox", next_folder, next_message, free_files,
+                                                .rewind = rewind_folders};
 
 /* Tests whether the file FD begins with a From line. Such a file is an mbox, whatever its name. */
 static bool has_from_line(int fd)

@@ -226,24 +226,19 @@ static int enter_folder(struct maildir *maildir, const char *name)
     return 0;
 }
 
+static bool is_exported(const struct ph_maildir_file *file)
+{
+    return strstr(file->name, ".posthouse,S=") != NULL;
+}
+
 static bool is_export(const struct ph_maildir_scan *scan)
 {
     for (size_t i = 0; i < scan->count; i++) {
-        if (strstr(scan->files[i].name, ".posthouse,S=") == NULL) {
+        if (!is_exported(&scan->files[i])) {
             return false;
         }
     }
-    return true;
-}
-
-static bool lacks_uids(const struct ph_maildir_scan *scan)
-{
-    for (size_t i = 0; i < scan->count; i++) {
-        if (scan->files[i].uid != 0) {
-            return false;
-        }
-    }
-    return true;
+    return scan->count > 0;
 }
 
 static int next_folder(struct ph_source *source, struct ph_source_folder *out_folder, struct ph_error *err)
@@ -264,7 +259,6 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
                 .origin = ph_tree_origin(source, "maildir folder", path),
                 .counters = {.uid_next = maildir->scan.uid_next},
                 .is_export = is_export(&maildir->scan),
-                .lacks_uids = lacks_uids(&maildir->scan),
             };
             return 1;
         }
@@ -498,6 +492,7 @@ static int read_message(struct maildir *maildir, const struct ph_maildir_file *f
         .uidl = ph_buf_view(&maildir->uidl),
     };
     out->uid = file->uid;
+    out->is_exported = is_exported(file);
     out->internal_date_ms = (int64_t)info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
     out->save_date_ms = (int64_t)file->parts.delivered_s * 1000;
     return PH_OK;

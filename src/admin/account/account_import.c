@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/account/account_import.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "admin/account/account_inventory.h"
+#include "base/json.h"
 #include "base/local.h"
 #include "base/mem.h"
 #include "migrate/import_sweep.h"
@@ -86,77 +91,57 @@ static int begin(void *ctx, const struct ph_import_folder *folder, struct ph_imp
     }
     int code = ask(import, "import begin", arguments, NULL, &result, err);
     out_begun->keeps_uids = json_is_true(json_object_get(result, "keeps_uids"));
-    out_begun->has_switched = json_is_true(json_object_get(result, "has_switched"));
     counts->renewed = number_of(result, "new_uid_validity");
     code = json_is_true(json_object_get(result, "is_recreated")) ? PH_IMPORT_RECREATED : code;
     json_decref(result);
     return code;
 }
 
-static int add_candidate(void *ctx, json_t *item, struct ph_error *err)
+static int append_records(void *ctx, struct ph_bytes bytes, struct ph_error *err)
 {
-    struct ph_import_candidates *candidates = ctx;
-    struct ph_import_candidate one = {.date_s = json_integer_value(json_object_get(item, "date")),
-                                      .octets = number_of(item, "bytes")};
-    const char *id = json_string_value(json_object_get(item, "id"));
-    if (id == NULL || ph_uuid_parse(ph_bytes_str(id), &one.id) != PH_OK) {
-        return ph_fail(err, PH_EINVALID, "the server listed a message without a valid id");
-    }
-    ph_array_push(&candidates->all, one);
+    (void)err;
+    ph_buf_bytes(ctx, bytes);
     return PH_OK;
 }
 
-static int list_candidates(void *ctx, const struct ph_import_folder *folder, struct ph_error *err)
+static int read_inventory(void *ctx, struct ph_inventory *inventory, struct ph_buf *records,
+                          struct ph_error *err)
 {
     const struct ph_account_import *import = ctx;
-    const struct ph_admin_sink sink = {.ctx = folder->candidates, .item = add_candidate};
-    json_t *result = NULL;
-    json_t *arguments = json_pack("{s:s, s:s%, s:I, s:b, s:b}", "user", import->user, "mailbox",
-                                  folder->mailbox.ptr, folder->mailbox.len, "origin",
-                                  (json_int_t)folder->origin, "list_candidates", 1, "dry_run", 1);
-    const int code = import->ask(import->ask_ctx, "import begin", arguments, NULL, &sink, &result, err);
-    folder->candidates->has_messages = json_is_true(json_object_get(result, "has_messages"));
-    json_decref(result);
-    return code;
+    const struct ph_admin_sink sink = {.ctx = records, .octets = append_records};
+    json_auto_t *result = NULL;
+    PH_TRY(ph_account_inventory_read(&(struct ph_admin_peer){import->ask, import->ask_ctx}, import->user,
+                                     inventory, err));
+    json_t *arguments = json_pack("{s:s, s:s, s:b, s:b}", "user", import->user, "mailbox", "INBOX",
+                                  "list_records", 1, "dry_run", 1);
+    return import->ask(import->ask_ctx, "import begin", arguments, NULL, &sink, &result, err);
 }
 
-static json_t *offered_ids(const struct ph_import_candidates *candidates)
+static int add_digests(void *ctx, const struct ph_inventory *inventory, struct ph_copy *copies, size_t count,
+                       struct ph_error *err)
 {
-    json_t *ids = json_array();
-    for (size_t i = 0; i < candidates->offered.count; i++) {
-        char text[PH_UUID_TEXT_LEN + 1];
-        ph_uuid_format(&candidates->all.items[candidates->offered.items[i]].id, text);
-        json_array_append_new(ids, json_string(text));
-    }
-    return ids;
+    const struct ph_account_import *import = ctx;
+    return ph_account_inventory_add_digests(&(struct ph_admin_peer){import->ask, import->ask_ctx},
+                                            import->user, inventory, copies, count, !import->is_dry, err);
 }
 
 /* A batch to an operation that takes one. The caller releases *OUT_RESULT. */
 static int send_batch(const struct ph_account_import *import, const char *operation,
                       const struct ph_import_folder *folder, struct ph_spool *batch,
-                      struct ph_import_counts *counts, json_t **out_result, struct ph_error *err)
+                      struct ph_import_counts *counts,
+                      void (*trouble)(void *trouble_ctx, unsigned index, const char *text), void *trouble_ctx,
+                      json_t **out_result, struct ph_error *err)
 {
     json_t *name = json_stringn((const char *)folder->mailbox.ptr, folder->mailbox.len);
-    json_t *arguments =
-        json_pack("{s:s, s:o, s:I, s:I, s:b, s:b, s:b}", "user", import->user, "mailbox", name,
-                  "uid_validity", (json_int_t)folder->uid_validity, "origin", (json_int_t)folder->origin,
-                  "dry_run", import->is_dry, "verify", import->wants_verify, "copies", import->adds_copies);
-    if (import->is_after_export) {
-        json_object_set_new(arguments, "after_export", json_true());
-    } else {
+    json_t *arguments = json_pack("{s:s, s:o, s:I, s:I, s:b, s:b, s:b}", "user", import->user, "mailbox",
+                                  name, "uid_validity", (json_int_t)folder->uid_validity, "origin",
+                                  (json_int_t)folder->origin, "dry_run", import->is_dry, "verify",
+                                  import->wants_verify, "delete", folder->takes_deletions);
+    if (!import->is_after_export) {
         add_renamed(arguments, folder);
     }
     if (import->is_vault) {
         json_object_set_new(arguments, "vault", json_true());
-    }
-    struct ph_import_candidates *candidates = folder->candidates;
-    const size_t offered = candidates == NULL ? 0 : candidates->offered.count;
-    if (candidates != NULL && candidates->has_messages) {
-        json_object_set_new(arguments, "pair_uids", json_true());
-        json_object_set_new(arguments, "may_be_export", json_boolean(folder->may_be_export));
-    }
-    if (offered > 0) {
-        json_object_set_new(arguments, "candidates", offered_ids(candidates));
     }
     int code = ask(import, operation, arguments, batch, out_result, err);
     if (code == PH_OK) {
@@ -171,9 +156,11 @@ static int send_batch(const struct ph_account_import *import, const char *operat
         counts->uidls_lost = number_of(result, "uidls_lost");
         counts->flagged = number_of(result, "flagged");
         counts->renewed = number_of(result, "new_uid_validity");
-        for (size_t i = 0; i < offered; i++) {
-            candidates->all.items[candidates->offered.items[i]].is_matched =
-                json_is_true(json_array_get(json_object_get(result, "matched"), i));
+        const json_t *list = json_object_get(result, "trouble");
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            const json_t *one = json_array_get(list, i);
+            trouble(trouble_ctx, (unsigned)number_of(one, "index"),
+                    json_string_value(json_object_get(one, "text")));
         }
     }
     return code;
@@ -185,37 +172,24 @@ static int put(void *ctx, const struct ph_import_folder *folder, struct ph_spool
                struct ph_error *err)
 {
     (void)count;
-    json_t *result = NULL;
-    int code = send_batch(ctx, "import put", folder, batch, counts, &result, err);
-    if (code == PH_OK) {
-        size_t index = 0;
-        const json_t *one = NULL;
-        json_array_foreach(json_object_get(result, "trouble"), index, one)
-        {
-            trouble(trouble_ctx, (unsigned)number_of(one, "index"),
-                    json_string_value(json_object_get(one, "text")));
-        }
-    }
-    json_decref(result);
-    return code;
+    json_auto_t *result = NULL;
+    return send_batch(ctx, "import put", folder, batch, counts, trouble, trouble_ctx, &result, err);
 }
 
-static int look(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch,
-                struct ph_import_counts *counts, void (*missing)(void *missing_ctx, unsigned index),
-                void *missing_ctx, struct ph_error *err)
+static int look(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch, unsigned count,
+                struct ph_import_counts *counts, struct ph_uuid *out_ids,
+                void (*trouble)(void *trouble_ctx, unsigned index, const char *text), void *trouble_ctx,
+                struct ph_error *err)
 {
-    json_t *result = NULL;
-    int code = send_batch(ctx, "import look", folder, batch, counts, &result, err);
-    if (code == PH_OK) {
-        size_t index = 0;
-        const json_t *one = NULL;
-        json_array_foreach(json_object_get(result, "missing"), index, one)
-        {
-            missing(missing_ctx, (unsigned)json_integer_value(one));
+    json_auto_t *result = NULL;
+    PH_TRY(send_batch(ctx, "import look", folder, batch, counts, trouble, trouble_ctx, &result, err));
+    struct ph_bytes ids = ph_json_bytes(result, "ids");
+    for (unsigned i = 0; i < count; i++, ids = ph_bytes_from(ids, PH_UUID_TEXT_LEN)) {
+        if (ph_uuid_parse(ph_bytes_first(ids, PH_UUID_TEXT_LEN), &out_ids[i]) != PH_OK) {
+            return ph_fail(err, PH_EBUG, "the server did not list the ids of an import batch");
         }
     }
-    json_decref(result);
-    return code;
+    return PH_OK;
 }
 
 static int sweep(void *ctx, struct ph_import_deletion *deletion, struct ph_spool *keys, struct ph_error *err)
@@ -367,7 +341,8 @@ struct ph_import_target ph_account_import_target(struct ph_account_import *impor
                                      .read = read_imported,
                                      .probe = probe,
                                      .can_file_into = can_file_into,
-                                     .list_candidates = list_candidates,
+                                     .read_inventory = read_inventory,
+                                     .add_digests = add_digests,
                                      .unsubscribe = unsubscribe,
                                      .list_mailboxes = list_mailboxes};
 }
@@ -382,6 +357,23 @@ int ph_account_import_check(struct ph_account_import *import, struct ph_error *e
     int code = ask(import, "import begin", arguments, NULL, &result, err);
     const char *separator = json_string_value(json_object_get(result, "separator"));
     import->separator = separator != NULL && separator[0] == '/' ? '/' : '.';
+    import->number = (int64_t)number_of(result, "account");
     json_decref(result);
     return code;
+}
+
+/* A directory allows only read locks. The holder is the process that has one on the account's byte, and finds no other. */
+int ph_account_import_lock(const struct ph_account_import *import, const char *data_dir, int *out_fd,
+                           struct ph_error *err)
+{
+    struct flock own = {.l_type = F_RDLCK, .l_start = import->number, .l_len = 1};
+    struct flock other = {.l_type = F_WRLCK, .l_start = import->number, .l_len = 1};
+    *out_fd = import->is_dry ? -1 : open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (*out_fd < 0 || fcntl(*out_fd, F_OFD_SETLK, &own) != 0 || fcntl(*out_fd, F_OFD_GETLK, &other) != 0 ||
+        other.l_type == F_UNLCK) {
+        return PH_OK;
+    }
+    close(*out_fd);
+    *out_fd = -1;
+    return ph_fail(err, PH_EBUSY, "another import into %.200s is running", import->user);
 }

@@ -78,9 +78,11 @@ int ph_store_imported_get(struct ph_db *db, const struct ph_uuid *mailbox_id,
 void ph_store_imported_add(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                            const uint8_t key[PH_IMPORT_KEY_BYTES], const struct ph_imported *imported)
 {
-    ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_IMPORTED_INSERT, ph_uuid_value(mailbox_id),
-                    ph_blob(ph_bytes_of(key, PH_IMPORT_KEY_BYTES)), ph_uuid_value(&imported->message_id),
-                    ph_i64(imported->flags), ph_i64(imported->origin));
+    ph_plan_require(
+        plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_IMPORTED_INSERT, ph_uuid_value(mailbox_id),
+        ph_blob(ph_bytes_of(key, PH_IMPORT_KEY_BYTES)), ph_uuid_value(&imported->message_id),
+        ph_i64(imported->flags),
+        ph_i64(imported->flags == PH_IMPORTED_PROVISIONAL ? ~imported->origin : imported->origin));
 }
 
 int ph_store_imported_list(struct ph_db *db, const struct ph_uuid *mailbox_id,
@@ -96,6 +98,10 @@ int ph_store_imported_list(struct ph_db *db, const struct ph_uuid *mailbox_id,
         struct ph_bytes key;
         struct ph_imported imported = {0};
         (void)ph_row_i64(rows, 2, &imported.origin);
+        if (imported.origin < 0) {
+            imported = (struct ph_imported){
+                .has_flags = true, .flags = PH_IMPORTED_PROVISIONAL, .origin = ~imported.origin};
+        }
         if (!ph_row_bytes(rows, 0, &key) || !ph_row_uuid(rows, 1, &imported.message_id)) {
             result = ph_fail(err, PH_ECORRUPT, "imported: a row is incomplete");
             break;

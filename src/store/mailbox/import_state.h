@@ -35,6 +35,9 @@ struct ph_value *ph_store_import_put(struct ph_plan *plan, const struct ph_uuid 
 enum { PH_IMPORTED_BEGUN = -1 };
 /* In place of the flags: the record only prevents a second import. Its source neither changes the message's flags nor keeps it. */
 enum { PH_IMPORTED_DETACHED = -2 };
+/* In place of the flags: the message is stored elsewhere than the source has it. The record only saves a download, while that message
+ * exists and no import deletes. Its origin is stored inverted, so that a list has these flags too. */
+enum { PH_IMPORTED_PROVISIONAL = -3 };
 
 struct ph_imported {
     struct ph_uuid message_id;

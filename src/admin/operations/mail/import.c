@@ -3,22 +3,20 @@
  * The store's side of `posthouse import`, which is a loop of these; no commands of their own.
  *
  *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids, new_uid_validity}
- *         with {list_candidates} also {has_messages}, and items {id, date, octets}: those not imported from ORIGIN (migrate/import_match.h)
+ *         with {list_records} only content: a struct ph_import_listed for each import record of the account
  *         with {probe_origin} also {has_origin}: whether the mailbox has messages from that folder
  *         with {probe_default} also {is_default}: whether the mailbox is missing, and delivery would create it as a default
  *         with {source} it notes that the mailbox comes from that source (migrate/import_sweep.h)
  *         with {source, delete} only {is_recreated}, if the folder has a new UIDVALIDITY
  *         with {source, list_mailboxes} only items {mailbox, origin, stamp, keeps_uids, subscribed, imported_as}: all mailboxes
  *         with {after_export} it first removes the folder's import records, if the UIDVALIDITY is the same (migrate/import_relink.h)
- *         with {source} it can refuse a switch between IMAP and a Maildir, unless {switch} or {may_be_export} is set -> {has_switched}
- *     import put {user, mailbox, uid_validity, origin, dry_run, verify, copies}, a batch (migrate/import_wire.h) as content
+ *         with {source} it notices a switch between IMAP and a Maildir, unless {may_be_export} is set; {switch} forces that
+ *         with {vault}, it and `import put` take the mailbox of that name in the user's vault
+ *     import put {user, mailbox, uid_validity, origin, dry_run, verify, delete}, a batch (migrate/import_wire.h) as content
  *         -> {imported, present, ..., trouble: [{index, text}]}
- *         with {candidates: [id]} also {matched: [boolean]}
  *         with {renamed: [mailbox]} a message also counts as imported if one of those has its record
- *         with {may_be_export} it first looks for the messages that were exported (migrate/import_existing.h)
- *         with {after_export} or {pair_uids} a message counts as imported if the mailbox has the same one under its UID
- *     import look {user, mailbox, uid_validity, dry_run}, a batch without octets
- *         -> the same, and {missing: [index]}: what is not there yet
+ *     import look, the same with a batch without content
+ *         -> the same, and {ids}: the ids of the stored messages in one text, with the nil UUID for each that is missing
  *     import sweep {user, mailbox, origin, source, stamp, whole, gone, switch, dry_run}, the keys of all that the folder has, or {empty}
  *         -> {removed, foreign, mailbox_deleted, gone_back}; it and `import begin` also take the counters {source_uid_next, source_modseq}
  *     import subscribe {user, mailbox}; with {delete} it unsubscribes
@@ -26,6 +24,7 @@
  *     import user {user, dry_run}, password hashes (admin/account/user_record.h) as content -> {exists}: adds the user if it is missing
  *         with {epoch, is_held} the account's epoch in the backup, and whether its lockdown holds the password there
  */
+#include "migrate/import.h"
 #include "account/address.h"
 #include "account/domain_settings.h"
 #include "account/epoch.h"
@@ -48,11 +47,10 @@
 #include "mailbox/tree/defaults.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/tree/uses.h"
-#include "migrate/format/takeout_digest.h"
-#include "migrate/import_match.h"
 #include "migrate/import_relink.h"
 #include "migrate/import_store.h"
 #include "migrate/import_sweep.h"
+#include "migrate/merge/digest.h"
 
 static const struct ph_access administrator = {.is_administrator = true};
 
@@ -85,11 +83,14 @@ static int read_into(struct ph_operation *op, struct ph_import_into *into)
     into->origin = number_or(op, "origin", 0);
     into->is_dry = is_set(op, "dry_run");
     into->wants_verify = is_set(op, "verify");
-    into->adds_copies = is_set(op, "copies");
-    into->is_after_export = is_set(op, "after_export");
-    into->pairs_uids = is_set(op, "pair_uids");
-    into->may_be_export = is_set(op, "may_be_export");
+    into->takes_deletions = is_set(op, "delete");
     return result;
+}
+
+/* An export is imported to get missing messages back, and does not replace the source. */
+static bool is_source(const struct ph_operation *op)
+{
+    return !is_set(op, "may_be_export") || is_set(op, "delete") || is_set(op, "after_export");
 }
 
 static int check_names(struct ph_operation *op, const struct ph_import_into *into, bool *out_is_recreated)
@@ -103,25 +104,17 @@ static int check_names(struct ph_operation *op, const struct ph_import_into *int
     }
     const struct ph_import_link link = {op->admin->mailboxes, &mailbox, number_or(op, "source", 0),
                                         into->origin};
-    if (into->is_after_export && into->uid_validity == mailbox.uid_validity) {
+    if (is_set(op, "after_export") && into->uid_validity == mailbox.uid_validity) {
         return into->is_dry ? PH_OK : ph_import_relink_exported(&link, into->uid_validity, op->err);
     }
-    const struct ph_import_switch how = {into->uid_validity, is_set(op, "delete"), is_set(op, "switch"),
-                                         into->is_dry};
-    PH_TRY(how.takes_deletions
+    const struct ph_import_switch how = {into->uid_validity, (uint64_t)number_or(op, "source_uid_next", 0),
+                                         is_set(op, "switch"), into->is_dry};
+    PH_TRY(into->takes_deletions
                ? ph_import_is_recreated(&link, into->uid_validity, out_is_recreated, op->err)
-               : ph_import_check_names(op->admin->mailboxes, &mailbox, into->origin, op->err));
-    /* An export is imported to get missing messages back, and does not replace the source. */
-    const bool is_source =
-        link.source != 0 && into->uid_validity != 0 && (how.takes_deletions || !into->may_be_export);
-    bool has_switched = false;
-    PH_TRY(is_source && !*out_is_recreated ? ph_import_relink_switched(&link, how, &has_switched, op->err)
-                                           : PH_OK);
-    /* A restore is another source too. */
-    PH_TRY(has_switched || into->may_be_export ? PH_OK
-                                               : ph_import_has_restore(&link, &has_switched, op->err));
-    json_object_set_new(op->result, "has_switched", json_boolean(has_switched));
-    return PH_OK;
+               : PH_OK);
+    return link.source != 0 && into->uid_validity != 0 && is_source(op) && !*out_is_recreated
+               ? ph_import_relink_switched(&link, how, op->err)
+               : PH_OK;
 }
 
 struct listing {
@@ -165,12 +158,32 @@ static int list_mailboxes(struct ph_operation *op, struct ph_id user)
     return result;
 }
 
-static int send_candidate(void *ctx, const struct ph_import_candidate *candidate)
+struct records {
+    struct ph_uuid mailbox_id;
+    struct ph_buf *out;
+};
+
+static int add_record(void *ctx, struct ph_bytes key, const struct ph_imported *imported)
 {
-    char id[PH_UUID_TEXT_LEN + 1];
-    ph_uuid_format(&candidate->id, id);
-    return ph_op_item(ctx, json_pack("{s:s, s:I, s:I}", "id", id, "date", (json_int_t)candidate->date_s,
-                                     "bytes", (json_int_t)candidate->octets));
+    (void)key;
+    const struct records *records = ctx;
+    const struct ph_import_listed one = {records->mailbox_id, imported->message_id,
+                                         imported->flags == PH_IMPORTED_PROVISIONAL ? -1 : imported->origin};
+    ph_buf_append(records->out, &one, sizeof one);
+    return PH_OK;
+}
+
+static int send_records(const struct ph_mailbox *mailbox, void *ctx)
+{
+    enum { PIECE_BYTES = 65536 };
+    struct ph_operation *op = ctx;
+    PH_LOCAL_BUF(all, SIZE_MAX);
+    PH_TRY(ph_store_imported_list(op->admin->db, &mailbox->id, add_record,
+                                  &(struct records){mailbox->id, &all}, op->err));
+    for (struct ph_bytes rest = ph_buf_view(&all); rest.len > 0; rest = ph_bytes_from(rest, PIECE_BYTES)) {
+        PH_TRY(op->sink->octets(op->sink->ctx, ph_bytes_first(rest, PIECE_BYTES), op->err));
+    }
+    return PH_OK;
 }
 
 /* A message that keeps its UID has that as the key of its row, so two imports into one mailbox would overwrite each other's rows. In a
@@ -198,7 +211,7 @@ static int adopt(struct ph_operation *op, struct ph_import_into *into, uint64_t 
     }
     const unsigned flags = (into->is_dry ? PH_ADOPT_DRY : 0U) |
                            (is_set(op, "restores") ? PH_ADOPT_RESTORE : 0U) |
-                           (into->is_after_export ? PH_ADOPT_AFTER_EXPORT : 0U);
+                           (is_set(op, "after_export") ? PH_ADOPT_AFTER_EXPORT : 0U);
     const bool was_everywhere = ph_db_set_everywhere(into->looks_everywhere);
     result = ph_mailbox_adopt(op->admin->mailboxes, &administrator, into->user, into->mailbox,
                               into->uid_validity, uid_next, flags, &op->arena, out_adoption, op->err);
@@ -224,6 +237,9 @@ int ph_op_import_begin(struct ph_operation *op)
     if (result == PH_OK && is_set(op, "list_mailboxes")) {
         return list_mailboxes(op, into.user);
     }
+    if (result == PH_OK && is_set(op, "list_records")) {
+        return ph_mailbox_list(op->admin->mailboxes, &administrator, into.user, send_records, op, op->err);
+    }
     bool is_recreated = false;
     if (result == PH_OK && into.origin != 0) {
         result = check_names(op, &into, &is_recreated);
@@ -238,12 +254,11 @@ int ph_op_import_begin(struct ph_operation *op)
     const struct ph_import_link link = {op->admin->mailboxes, &adoption.mailbox, number_or(op, "source", 0),
                                         into.origin};
     if (result == PH_OK && link.source != 0 && !into.is_dry) {
-        result = ph_import_note_folder(&link, into.uid_validity, op->err);
+        result = ph_import_note_folder(&link, is_source(op) ? into.uid_validity : 0, op->err);
         result = result == PH_OK ? ph_import_note_counters(&link, read_counters(op), op->err) : result;
     }
-    if (result == PH_OK && !into.is_dry) {
-        result = is_set(op, "restores") ? ph_import_note_restore(&link, op->err)
-                                        : ph_import_note_name(&link, into.mailbox, op->err);
+    if (result == PH_OK && !into.is_dry && !is_set(op, "restores")) {
+        result = ph_import_note_name(&link, into.mailbox, op->err);
     }
     const unsigned use =
         ph_use_find(ph_bytes_str(json_string_value(json_object_get(op->request->arguments, "use"))));
@@ -253,15 +268,11 @@ int ph_op_import_begin(struct ph_operation *op)
     if (result == PH_OK) {
         const char separator = ph_mailboxes_separator(op->admin->mailboxes);
         json_object_set_new(op->result, "separator", json_stringn(&separator, 1));
+        json_object_set_new(op->result, "account",
+                            json_integer(ph_import_origin("account", into.user.text) >> 32));
         json_object_set_new(op->result, "exists", json_boolean(adoption.exists));
         json_object_set_new(op->result, "keeps_uids", json_boolean(adoption.keeps_uids));
         json_object_set_new(op->result, "new_uid_validity", json_integer(adoption.is_renewed));
-    }
-    if (result == PH_OK && is_set(op, "list_candidates") && adoption.exists) {
-        bool has_messages = false;
-        result = ph_import_match_list(op->admin->mailboxes, &adoption.mailbox, into.origin, send_candidate,
-                                      op, &has_messages, op->err);
-        json_object_set_new(op->result, "has_messages", json_boolean(has_messages));
     }
     const int64_t probed = number_or(op, "probe_origin", 0);
     if (result == PH_OK && probed != 0 && adoption.exists) {
@@ -289,7 +300,7 @@ struct tally {
     json_int_t flagged;
     json_int_t renewed;
     json_t *trouble;
-    json_t *missing;
+    struct ph_buf *ids;
 };
 
 static void note(void *ctx, unsigned index, const struct ph_import_outcome *outcome)
@@ -307,9 +318,9 @@ static void note(void *ctx, unsigned index, const struct ph_import_outcome *outc
     tally->uidls_lost += outcome->has_lost_uidl;
     tally->flagged += outcome->has_new_flags;
     tally->renewed += outcome->has_renewed_uid_validity;
-    if (outcome->fate == PH_IMPORT_NEW) {
-        json_array_append_new(tally->missing, json_integer((json_int_t)index));
-    }
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(outcome->fate == PH_IMPORT_PRESENT ? &outcome->message_id : &(struct ph_uuid){0}, id);
+    ph_buf_str(tally->ids, id);
     if (why == NULL && outcome->has_lost_uidl) {
         why = "another message has the same UIDL, so this one uses its message id as UIDL";
     }
@@ -317,24 +328,6 @@ static void note(void *ctx, unsigned index, const struct ph_import_outcome *outc
         json_array_append_new(tally->trouble, json_pack("{s:I, s:o}", "index", (json_int_t)index, "text",
                                                         ph_op_string(ph_bytes_str(why))));
     }
-}
-
-static int read_candidates(struct ph_operation *op, struct ph_import_into *into)
-{
-    const json_t *ids = json_object_get(op->request->arguments, "candidates");
-    const size_t count = json_array_size(ids);
-    if (count > PH_IMPORT_CANDIDATES_MAX) {
-        return ph_fail(op->err, PH_EINVALID, "more than %d candidates in a batch", PH_IMPORT_CANDIDATES_MAX);
-    }
-    into->candidates = ph_arena_zalloc(&op->arena, (count + 1) * sizeof *into->candidates);
-    into->candidate_count = count;
-    for (size_t i = 0; i < count; i++) {
-        const char *id = json_string_value(json_array_get(ids, i));
-        if (id == NULL || ph_uuid_parse(ph_bytes_str(id), &into->candidates[i].id) != PH_OK) {
-            return ph_fail(op->err, PH_EINVALID, "a candidate must be a message id");
-        }
-    }
-    return PH_OK;
 }
 
 static int read_renamed(struct ph_operation *op, struct ph_import_into *into)
@@ -352,21 +345,11 @@ static int read_renamed(struct ph_operation *op, struct ph_import_into *into)
     return PH_OK;
 }
 
-static void report_matches(struct ph_operation *op, const struct ph_import_into *into)
-{
-    json_t *matched = json_array();
-    for (size_t i = 0; i < into->candidate_count; i++) {
-        json_array_append_new(matched, json_boolean(into->candidates[i].is_matched));
-    }
-    json_object_set_new(op->result, "matched", matched);
-}
-
 static int run_batch(struct ph_operation *op, bool only_looks)
 {
     struct ph_import_into into = {0};
     const struct ph_import_store store = {op->admin->mailboxes, op->admin->blobs};
     int result = read_into(op, &into);
-    result = result == PH_OK ? read_candidates(op, &into) : result;
     result = result == PH_OK ? read_renamed(op, &into) : result;
     if (result == PH_OK && op->request->content == NULL) {
         result = ph_fail(op->err, PH_EINVALID, "expected messages, found none");
@@ -378,12 +361,12 @@ static int run_batch(struct ph_operation *op, bool only_looks)
     if (result != PH_OK) {
         return result;
     }
-    struct tally tally = {.trouble = json_array(), .missing = json_array()};
+    PH_LOCAL_BUF(ids, SIZE_MAX);
+    struct tally tally = {.trouble = json_array(), .ids = &ids};
     result = ph_name_claim_release(
         &claim, ph_import_put(&store, &into, op->request->content, &op->arena, note, &tally, op->err));
     if (result != PH_OK) {
         json_decref(tally.trouble);
-        json_decref(tally.missing);
         return result;
     }
     const struct {
@@ -398,11 +381,8 @@ static int run_batch(struct ph_operation *op, bool only_looks)
         json_object_set_new(op->result, numbers[i].name, json_integer(numbers[i].value));
     }
     json_object_set_new(op->result, "trouble", tally.trouble);
-    report_matches(op, &into);
     if (only_looks) {
-        json_object_set_new(op->result, "missing", tally.missing);
-    } else {
-        json_decref(tally.missing);
+        json_object_set_new(op->result, "ids", json_string(ph_buf_cstr(&ids)));
     }
     return PH_OK;
 }
@@ -475,7 +455,7 @@ static int send_content(struct ph_operation *op, struct ph_message_reader *reade
          ph_message_read(op->admin->mailboxes, reader, PIECE_BYTES, &piece, &(struct ph_error){0}) == PH_OK &&
          piece.len > 0;
          is_first = false) {
-        const size_t skipped = is_first ? ph_takeout_prefix_len(ph_buf_view(&piece)) : 0;
+        const size_t skipped = is_first ? ph_content_takeout_prefix(ph_buf_view(&piece)) : 0;
         if (is_first && reader->size - skipped != size) {
             break;
         }

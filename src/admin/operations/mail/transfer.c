@@ -291,11 +291,10 @@ static int read_scripts(struct transfer *transfer, const char *path, struct ph_s
 {
     struct ph_operation *op = transfer->op;
     struct ph_script_import scripts = {store, false, json_array(), say_problem, transfer};
-    int result = ph_account_import_check(store, op->err);
     struct ph_script_mailboxes mailboxes = {ph_source_folder_names(source), ph_account_import_target(store),
                                             store->separator, ph_script_import_receiver(&scripts)};
     const struct ph_script_receiver receiver = ph_script_mailboxes_receiver(&mailboxes);
-    result = result == PH_OK ? ph_source_scripts_read(path, &receiver, &(bool){false}, op->err) : result;
+    const int result = ph_source_scripts_read(path, &receiver, &(bool){false}, op->err);
     json_object_set_new(op->result, "scripts", json_integer((json_int_t)json_array_size(scripts.scripts)));
     json_decref(scripts.scripts);
     return result;
@@ -314,7 +313,10 @@ static int read_folder(struct transfer *transfer, const char *path, struct ph_ac
         .ctx = transfer,
     };
     struct ph_source *source = NULL;
-    int result = ph_source_open(&source_options, &source, op->err);
+    int lock = -1;
+    int result = ph_account_import_check(store, op->err);
+    result = result == PH_OK ? ph_account_import_lock(store, op->admin->data_dir, &lock, op->err) : result;
+    result = result == PH_OK ? ph_source_open(&source_options, &source, op->err) : result;
     if (result == PH_OK) {
         transfer->expected = ph_source_count(source);
         const struct ph_import_options options = {.is_dry = store->is_dry,
@@ -327,6 +329,9 @@ static int read_folder(struct transfer *transfer, const char *path, struct ph_ac
     }
     result = result == PH_OK ? read_scripts(transfer, path, source, store) : result;
     ph_source_close(&source);
+    if (lock >= 0) {
+        close(lock);
+    }
     return result;
 }
 

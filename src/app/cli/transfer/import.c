@@ -19,6 +19,7 @@
 #include "app/command/terminal.h"
 #include "app/storage/channel.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "mailbox/name.h"
 #include "migrate/script_mailboxes.h"
 
@@ -182,6 +183,8 @@ static int import_source(struct account *account, struct ph_source *source, stru
     const struct ph_import_options options = {
         .mailbox = given == NULL ? NULL : ph_buf_cstr(&parent),
         .is_dry = is_dry(run),
+        .verifies = account->store.wants_verify,
+        .is_after_export = account->store.is_after_export,
         .takes_deletions = ph_cli_has(run->call, PH_CLI_DELETE),
         .reads_all = ph_cli_has(run->call, PH_CLI_VERIFY) || ph_cli_has(run->call, PH_CLI_FORCE),
         .accepts_older = ph_cli_has(run->call, PH_CLI_FORCE),
@@ -294,6 +297,22 @@ static void add_summary_row(const struct account *account, const struct ph_impor
                   "result", outcome, "error", error));
 }
 
+/* Waits for any other import into the account. Returns the lock, or -1. */
+static int lock_account(const struct account *account)
+{
+    struct ph_error err = {0};
+    int fd = -1;
+    for (unsigned tries = 1;
+         ph_account_import_lock(&account->store, account->run->config->root->data_dir, &fd, &err) != PH_OK;
+         tries++) {
+        if (tries == 1) {
+            ph_terminal_printf(stderr, "posthouse: waiting: %s\n", err.text);
+        }
+        ph_sleep_us(100000 + (997 * ((unsigned)getpid() % 100))); /* two that collide do not retry together */
+    }
+    return fd;
+}
+
 static int import_account(struct run *run, const struct ph_cli_account *whose)
 {
     const char *user = whose->user;
@@ -306,9 +325,6 @@ static int import_account(struct run *run, const struct ph_cli_account *whose)
         .store = {.user = user,
                   .is_dry = is_dry(run),
                   .wants_verify = ph_cli_has(run->call, PH_CLI_VERIFY),
-                  /* --delete could remove the existing message that an imported one was matched with. */
-                  .adds_copies =
-                      ph_cli_has(run->call, PH_CLI_MAILBOX) || ph_cli_has(run->call, PH_CLI_DELETE),
                   .is_after_export = ph_cli_has(run->call, PH_CLI_AFTER_EXPORT),
                   .ask = ask,
                   .ask_ctx = run},
@@ -341,6 +357,7 @@ static int import_account(struct run *run, const struct ph_cli_account *whose)
     };
     struct ph_source *source = NULL;
     int result = ph_account_import_check(&account.store, &err);
+    const int lock = result == PH_OK ? lock_account(&account) : -1;
     if (result == PH_OK && ph_remote_url_is(path)) {
         result = ph_cli_remote_fill(run->call, whose, &run->password, &remote, &err);
         options.remote = &remote.options;
@@ -361,6 +378,9 @@ static int import_account(struct run *run, const struct ph_cli_account *whose)
         result = import_scripts(&account, source, path, options.remote, &err);
     }
     ph_source_close(&source);
+    if (lock >= 0) {
+        close(lock);
+    }
     if (result == PH_OK && is_comparing(run)) {
         ph_cli_compare_end(&account.comparison, json_object_get(account.result, "scripts"),
                            json_array_size(account.problems), counts.found);

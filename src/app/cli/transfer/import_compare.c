@@ -41,7 +41,7 @@ struct run {
     const char *mailbox; /* the current one */
     struct ph_compare_side here;
     EVP_MD_CTX *digest;               /* of the last message in HERE */
-    struct ph_takeout_hasher takeout; /* likewise */
+    struct ph_content_hasher takeout; /* likewise */
     bool is_hashing;
     bool expects_takeout; /* the current folder has mail from Gmail */
 };
@@ -170,7 +170,7 @@ static void next_digest(struct run *run)
         ph_out_of_memory();
     }
     if (last != NULL && run->expects_takeout) {
-        last->takeout = ph_takeout_hasher_end(&run->takeout);
+        last->takeout = ph_content_hasher_end(&run->takeout);
     }
     run->is_hashing = false;
 }
@@ -179,7 +179,7 @@ static int take_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
 {
     struct run *run = ctx;
     if (run->is_hashing && run->expects_takeout) {
-        ph_takeout_hasher_write(&run->takeout, octets);
+        ph_content_hasher_write(&run->takeout, octets);
     }
     return EVP_DigestUpdate(run->digest, octets.ptr, octets.len) == 1
                ? PH_OK
@@ -209,7 +209,7 @@ static int take_message(void *ctx, json_t *item, struct ph_error *err)
                                             ph_bytes_eq(message.kept.uidl, ph_json_bytes(item, "id"))});
         run->is_hashing = run->comparison->store->wants_verify || run->expects_takeout;
         if (run->expects_takeout) {
-            ph_takeout_hasher_begin(&run->takeout);
+            ph_content_hasher_begin(&run->takeout);
         }
     }
     return PH_OK;
@@ -232,21 +232,6 @@ static int read_stored(struct run *run, struct ph_error *err)
     return PH_OK;
 }
 
-static int hash_takeout(struct ph_spool *content, struct ph_takeout_digest *out, struct ph_error *err)
-{
-    uint8_t piece[8192];
-    struct ph_takeout_hasher hasher;
-    int result = PH_OK;
-    ph_takeout_hasher_begin(&hasher);
-    for (uint64_t at = 0; result == PH_OK && at < content->size; at += sizeof piece) {
-        const size_t len = content->size - at < sizeof piece ? (size_t)(content->size - at) : sizeof piece;
-        result = ph_spool_read(content, at, piece, len, err);
-        ph_takeout_hasher_write(&hasher, ph_bytes_of(piece, result == PH_OK ? len : 0));
-    }
-    *out = ph_takeout_hasher_end(&hasher);
-    return result;
-}
-
 static int add_source(struct run *run, struct folder *folder, const struct ph_source_message *message,
                       struct ph_error *err)
 {
@@ -258,7 +243,7 @@ static int add_source(struct run *run, struct folder *folder, const struct ph_so
                                      .kept = message->kept,
                                      .lacks_content = message->is_from_gmail && message->content == NULL};
     if (message->is_from_gmail && message->content != NULL) {
-        PH_TRY(hash_takeout(message->content, &one.takeout, err));
+        PH_TRY(ph_content_hash_spool(message->content, 0, message->content->size, &one.takeout, err));
     }
     folder->is_from_gmail |= message->is_from_gmail;
     memcpy(one.key, message->key, sizeof one.key);
