@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -79,7 +80,9 @@ static void open_today(struct ph_day_files *files)
 {
     char name[PH_DAY_FILE_NAME_MAX];
     ph_day_file_name(files->clock, 0, name);
-    if (files->fd >= 0 && strcmp(name, files->name) == 0) {
+    struct stat info;
+    if (files->fd >= 0 && strcmp(name, files->name) == 0 && fstat(files->fd, &info) == 0 &&
+        info.st_nlink > 0) {
         return;
     }
     if (files->fd >= 0) {
@@ -114,12 +117,18 @@ static int write_filled(void *ctx, struct ph_error *err)
     files->lost = 0;
     pthread_mutex_unlock(&files->lock);
     if (full->len > 0) {
+        /* Another process may replace the file while it has the directory locked. */
+        const int directory = open(files->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        (void)flock(directory, LOCK_SH);
         open_today(files);
         result = files->fd >= 0 && ph_write_all(files->fd, ph_buf_view(full))
                      ? PH_OK
                      : ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.160s/%s",
                                      files->directory, files->name);
         lost += result == PH_OK ? 0 : 1;
+        if (directory >= 0) {
+            close(directory);
+        }
         ph_buf_clear(full);
     }
     if (lost > 0) {

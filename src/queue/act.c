@@ -30,7 +30,10 @@ static void hold(struct ph_queue_message *message, enum ph_queue_action action)
     } else if (!message->is_held && action >= PH_QUEUE_HOLD_DELEGATED) {
         message->marks |= PH_QUEUE_DELEGATED;
     }
-    message->hold = message->is_held ? message->hold : reasons[action];
+    /* The site's hold outlasts the release of the mail that a recovery holds. */
+    const bool replaces =
+        message->hold == PH_HOLD_RECOVERY && (action == PH_QUEUE_HOLD || action == PH_QUEUE_HOLD_ACCOUNT);
+    message->hold = message->is_held && !replaces ? message->hold : reasons[action];
     message->is_held = true;
 }
 

@@ -215,7 +215,7 @@ int ph_upgrade_isolated_links(const struct ph_upgrade *upgrade, struct ph_error 
         }
     }
     PH_LOCAL(items_fini) struct ph_access_items items = {0};
-    PH_TRY(has_any ? ph_access_items_read(&(struct ph_access_job){upgrade->admin, &arena, err}, NULL, &items)
+    PH_TRY(has_any ? ph_access_items_read(&(struct ph_access_job){upgrade->admin, &arena, err}, &items)
                    : PH_OK);
     const char *last = ""; /* each right of a share is an item */
     for (size_t i = 0; i < items.list.count; i++) {

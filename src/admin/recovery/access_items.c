@@ -14,10 +14,8 @@
 #include "account/subject.h"
 #include "account/user_name.h"
 #include "admin/account/account_data.h"
-#include "admin/account/domain_move.h"
 #include "admin/account/links.h"
 #include "admin/account/rule_types.h"
-#include "admin/account/user_record.h"
 #include "admin/account/withdrawn.h"
 #include "admin/recovery/person.h"
 #include "auth/credential/app_passwords.h"
@@ -44,11 +42,9 @@ static const struct ph_access administrator = {.is_administrator = true};
 struct reading {
     const struct ph_admin *admin;
     const struct ph_access_job *job;
-    const struct ph_admin *reference;
     struct ph_account_states *states;
     struct ph_access_items *items;
     json_t *users; /* their ids, as a set */
-    json_t *ids;   /* in the reference, by the id here; only those that differ */
     const struct ph_record_kind *kind;
     struct ph_id user; /* whose records are being listed */
     PH_ARRAY(struct ph_record_entry) rows;
@@ -63,33 +59,15 @@ const struct ph_record_access *ph_access_of(const struct ph_record_kind *kind)
     return kind->is_rule ? &ph_rule_type_of((enum ph_account_state)kind->id)->access : &kind->access;
 }
 
-/* Hashes of ids are stored, so an id has the name of its kind and not the number. */
-const char *ph_access_id(struct ph_arena *arena, int kind, const char *subject)
+/* The SUBJECT of a user is "u:" and the user's id, and that of a domain starts with "@". */
+static const char *id_of(struct ph_arena *arena, int kind, const char *subject)
 {
     return ph_arena_printf(arena, "%s %s", ph_record_kind(kind)->name, subject);
-}
-
-const char *ph_access_subject(const struct ph_access_item *item)
-{
-    return strchr(item->id, ' ') + 1;
-}
-
-const char *ph_access_mapping_id(struct ph_arena *arena, unsigned type, const char *source,
-                                 const char *target)
-{
-    return ph_access_id(arena, ph_kind_of_mapping(type), ph_arena_printf(arena, "%s\t%s", source, target));
 }
 
 static int compare_items(const void *one, const void *other)
 {
     return strcmp(((const struct ph_access_item *)one)->id, ((const struct ph_access_item *)other)->id);
-}
-
-void ph_access_items_sort(struct ph_access_items *items)
-{
-    if (items->list.count > 0) {
-        qsort(items->list.items, items->list.count, sizeof items->list.items[0], compare_items);
-    }
 }
 
 const struct ph_access_item *ph_access_items_find(const struct ph_access_items *items, const char *id)
@@ -121,13 +99,10 @@ static const char *address_of(const struct reading *r, struct ph_id user)
 
 static const char *subject_of(const struct reading *r, struct ph_id user)
 {
-    const char *id = text_of(r, user.text);
-    const char *other = ph_json_text(r->ids, id);
-    return ph_arena_printf(r->arena, "u:%s", other != NULL ? other : id);
+    return ph_arena_printf(r->arena, "u:%s", text_of(r, user.text));
 }
 
-/* Returns the subject of a user, also with a subaddress, or any other ADDRESS as it is. A rename gives the alias that it leaves a new id,
- * so two stores with the same rename agree only on its address. */
+/* Returns the subject of a user, also with a subaddress, or any other ADDRESS as it is. */
 static const char *subject_of_party(const struct reading *r, struct ph_id id, const char *address)
 {
     if (json_object_get(r->users, text_of(r, id.text)) == NULL) {
@@ -145,16 +120,16 @@ static const char *subject_of_party(const struct reading *r, struct ph_id id, co
 static const char *owner_of(const struct reading *r, const char *subject)
 {
     if (subject[0] == '@') {
-        return ph_access_id(r->arena, PH_RECORD_DOMAINS, subject);
+        return id_of(r->arena, PH_RECORD_DOMAINS, subject);
     }
-    return strncmp(subject, "u:", 2) == 0 ? ph_access_id(r->arena, PH_RECORD_USER, subject) : NULL;
+    return strncmp(subject, "u:", 2) == 0 ? id_of(r->arena, PH_RECORD_USER, subject) : NULL;
 }
 
 /* The result is valid until the next call. */
 static struct ph_access_item *add(struct reading *r, int kind, const char *subject, const char *name)
 {
     ph_array_push(&r->items->list,
-                  (struct ph_access_item){.id = ph_access_id(r->arena, kind, subject),
+                  (struct ph_access_item){.id = id_of(r->arena, kind, subject),
                                           .kind = ph_record_kind(kind),
                                           .effect = ph_access_of(ph_record_kind(kind))->effect,
                                           .name = name,
@@ -174,7 +149,7 @@ static struct ph_access_item *add_own(struct reading *r, const char *part, const
     return item;
 }
 
-/* ---- Users and domains ---- */
+/* ---- Users ---- */
 
 static int note_user(struct ph_id user, void *ctx)
 {
@@ -190,89 +165,25 @@ static void note_state(struct ph_bytes name, struct ph_bytes value, void *ctx)
                   (struct ph_record_entry){ph_arena_bytes(r->arena, name), ph_arena_bytes(r->arena, value)});
 }
 
-static int translate_id(struct reading *r, const struct ph_person *person)
-{
-    struct ph_person_match match;
-    PH_TRY(ph_person_find(r->reference, person, r->arena, &match, r->err));
-    const char *id = text_of(r, person->id.text);
-    const char *other = ph_id_is_set(match.user) ? text_of(r, match.user.text) : id;
-    if (!ph_id_is_set(match.user) && !match.is_ended &&
-        ph_store_user_check(r->reference->db, person->id, NULL) == PH_OK) {
-        other = ph_arena_printf(r->arena, "%s#another", id);
-    }
-    if (strcmp(id, other) != 0) {
-        json_object_set_new_nocheck(r->ids, id, json_string_nocheck(other));
-    }
-    return PH_OK;
-}
-
-/* The directory renames its own accounts, so they have no item for the name. */
 static int add_user(struct reading *r, struct ph_id id)
 {
     struct ph_user_row row = {0};
     PH_TRY(ph_store_user_get(r->admin->db, id, r->arena, &row, r->err));
     const char *user = address_of(r, id);
-    const struct ph_person person = {id, ph_bytes_str(user), ph_person_entry(&row)};
-    PH_TRY(r->reference != NULL ? translate_id(r, &person) : PH_OK);
-    const char *subject = subject_of(r, id);
-    PH_LOCAL(ph_buf_wipe) struct ph_buf record = PH_BUF(SIZE_MAX);
     json_object_set_new_nocheck(r->users, text_of(r, id.text), json_true());
-    ph_user_record_put(&row, &record);
-    struct ph_access_item *item = add(r, PH_RECORD_USER, subject, user);
-    item->value = ph_arena_bytes(r->arena, ph_buf_view(&record));
-    item->hash = row.password;
+    struct ph_access_item *item = add(r, PH_RECORD_USER, subject_of(r, id), user);
     item->of = user;
     item->user = id;
     const bool has_password =
         row.password.len > 0 && !ph_bytes_starts(row.password, PH_BYTES(PH_FOREIGN_HASH_NONE));
-    item->detail = person.entry.len > 0 ? "in the directory" : has_password ? "" : NULL;
+    item->detail = ph_person_entry(&row).len > 0 ? "in the directory" : has_password ? "" : NULL;
     item->detail = ph_valid_after_holds(r->admin->accounts, &row) ? NULL : item->detail;
-    if (person.entry.len == 0) {
-        add(r, PH_ACCOUNT_NAME, subject, user)->value = person.name;
-    }
-    (void)add(r, PH_ACCOUNT_ADDRESS, user, user);
     return PH_OK;
 }
 
 static bool is_partial(const struct reading *r)
 {
     return ph_id_is_set(r->job->user) || r->job->domains.len > 0;
-}
-
-static void add_removal(struct reading *r, struct ph_id user)
-{
-    (void)add(r, PH_ACCOUNT_REMOVING, ph_arena_printf(r->arena, "u:%s", text_of(r, user.text)), "");
-}
-
-/* USER is one of the reference. This store may also have been copied before that user got the address. */
-static int note_if_removed(struct ph_id user, void *ctx)
-{
-    struct reading *r = ctx;
-    struct ph_account_states *other = ph_accounts_states(r->reference->accounts);
-    const struct ph_address_row row = ph_address_row(r->states, ph_id_address(r->states, user));
-    if (!ph_id_is_current(r->states, user) && !ph_id_eq(row.previous, user) &&
-        row.since_us > ph_address_row(other, ph_id_address(other, user)).since_us) {
-        add_removal(r, user);
-    }
-    return PH_OK;
-}
-
-/* Adds a mark for each id that this store has ended. An address remembers only the last of them. */
-static int list_removed(struct reading *r)
-{
-    r->rows.count = 0;
-    ph_account_state_each(r->states, PH_ACCOUNT_ADDRESS, PH_BYTES(""), note_state, r);
-    for (size_t i = 0; i < r->rows.count; i++) {
-        const struct ph_bytes address = r->rows.items[i].key;
-        const struct ph_id previous = ph_address_row(r->states, address).previous;
-        if (ph_id_is_set(previous) && !ph_id_is_current(r->states, previous) &&
-            ph_bytes_eq(ph_id_address(r->states, previous), address)) {
-            add_removal(r, previous);
-        }
-    }
-    return r->reference == NULL
-               ? PH_OK
-               : ph_user_list(r->reference->accounts, PH_BYTES(""), note_if_removed, r, r->err);
 }
 
 static int list_users(struct reading *r)
@@ -291,46 +202,7 @@ static int list_users(struct reading *r)
                      ? PH_OK
                      : result; /* a live store can have lost the user since */
     }
-    return result == PH_OK && !is_partial(r) ? list_removed(r) : result;
-}
-
-static int add_domain(struct ph_bytes domain, void *ctx)
-{
-    struct reading *r = ctx;
-    (void)add(r, PH_RECORD_DOMAINS, ph_arena_printf(r->arena, "@%s", text_of(r, domain)), text_of(r, domain));
-    const char *subject = ph_arena_printf(r->arena, "@%s", text_of(r, domain));
-    struct ph_bytes start = {0};
-    if (ph_account_state_get(r->states, PH_DOMAIN_TENURE, ph_bytes_str(subject), r->arena, &start)) {
-        struct ph_access_item *tenure = add(r, PH_DOMAIN_TENURE, subject, subject + 1);
-        tenure->effect = PH_RESTRICTS;
-        tenure->owner = owner_of(r, subject);
-        tenure->value = start;
-        tenure->place[0] = subject;
-    }
-    const struct ph_bytes to = ph_domain_moving_to(r->admin->accounts, domain, r->arena);
-    if (to.len > 0) {
-        add(r, PH_DOMAIN_MOVING_TO, text_of(r, domain), text_of(r, domain))->value = to;
-    }
-    return PH_OK;
-}
-
-/* The id of a finished rename sorts by its time. Its places are that time and the start of the tenure. */
-static int list_domains(struct reading *r)
-{
-    if (is_partial(r)) {
-        return PH_OK;
-    }
-    for (const struct ph_domain_rename *one = ph_domain_renames(r->states, r->arena); one != NULL;
-         one = one->next) {
-        const char *time = ph_arena_printf(r->arena, "%020llu", (unsigned long long)one->at_us);
-        const char *from = text_of(r, one->from);
-        struct ph_access_item *item =
-            add(r, PH_DOMAIN_RENAMED, ph_arena_printf(r->arena, "%s %s", time, from), from);
-        item->value = one->to;
-        item->place[0] = time;
-        item->place[1] = ph_arena_printf(r->arena, "%llu", (unsigned long long)one->tenure_start_us);
-    }
-    return ph_domain_list(r->admin->accounts, add_domain, r, r->err);
+    return result;
 }
 
 /* ---- States and rules ---- */
@@ -455,7 +327,7 @@ static void complete_rule(const struct reading *r, struct ph_rule rule, struct p
     }
 }
 
-/* The places are the two parts of the state's name. A hold has no owner, because it must outlive a restore that lacks its user. */
+/* The places are the two parts of the state's name. */
 static int list_states(struct reading *r)
 {
     const bool is_hold = r->kind->id == PH_RULE_HOLD;
@@ -477,7 +349,7 @@ static int list_states(struct reading *r)
                 second.len == 0 || is_hold
                     ? name
                     : ph_arena_printf(r->arena, "%s for %s", name, name_of_term(r, second)));
-        item->owner = is_hold ? NULL : owner_of(r, subject);
+        item->owner = owner_of(r, subject);
         item->value = value;
         item->place[0] = subject;
         item->place[1] = other;
@@ -564,7 +436,6 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
         return PH_OK;
     }
     struct ph_access_item *item = add(r, PH_RECORD_TOKENS, hex_of(r, row->hash), text_of(r, row->name));
-    item->hash = ph_arena_bytes(r->arena, row->hash);
     if (ph_id_is_set(user)) {
         item->of = address_of(r, user);
         item->owner = owner_of(r, subject_of(r, user));
@@ -607,12 +478,11 @@ static int add_mapping(const struct ph_mapping *mapping, void *ctx)
     const char *source = text_of(r, mapping->source);
     const char *target = text_of(r, mapping->target);
     const char *subject = subject_of_party(r, mapping->source_id, source);
-    (void)add(r, PH_ACCOUNT_ADDRESS, source, source);
     if (strcmp(source, target) != 0) {
-        struct ph_access_item *item = add(r, ph_kind_of_mapping(mapping->type), "",
+        const char *both =
+            ph_arena_printf(r->arena, "%s\t%s", subject, subject_of_party(r, mapping->target_id, target));
+        struct ph_access_item *item = add(r, ph_kind_of_mapping(mapping->type), both,
                                           ph_arena_printf(r->arena, "%s to %s", source, target));
-        item->id = ph_access_mapping_id(r->arena, mapping->type, subject,
-                                        subject_of_party(r, mapping->target_id, target));
         item->owner = mapping->type == PH_MAPPING_FORWARD ? owner_of(r, subject) : NULL;
         item->place[0] = item->of = source;
         item->place[1] = item->party = target;
@@ -777,7 +647,7 @@ static int list_kind(struct reading *r)
     } listers[] = {
         {PH_RECORD_USER, list_nothing},
         {PH_ACCOUNT_NAME, list_nothing},
-        {PH_RECORD_DOMAINS, list_domains},
+        {PH_RECORD_DOMAINS, list_nothing},
         {PH_RECORD_TOKENS, list_tokens},
         {PH_RECORD_FORWARDS, list_mappings},
         {PH_RECORD_ALIASES, list_nothing},
@@ -819,26 +689,24 @@ static bool is_listed(const struct reading *r)
     return access->effect != 0 || r->kind->is_rule;
 }
 
-int ph_access_items_read(const struct ph_access_job *job, const struct ph_admin *reference,
-                         struct ph_access_items *items)
+int ph_access_items_read(const struct ph_access_job *job, struct ph_access_items *items)
 {
     struct reading r = {.admin = job->admin,
                         .job = job,
-                        .reference = reference,
                         .states = ph_accounts_states(job->admin->accounts),
                         .items = items,
                         .users = json_object(),
-                        .ids = json_object(),
                         .arena = job->arena,
                         .err = job->err};
-    int result = list_users(&r); /* first, for their ids in the reference */
+    int result = list_users(&r);
     for (size_t i = 0; result == PH_OK && i < ph_record_kind_count; i++) {
         r.kind = &ph_record_kinds[i];
         result = is_listed(&r) ? list_kind(&r) : PH_OK;
     }
-    ph_access_items_sort(items);
+    if (items->list.count > 0) {
+        qsort(items->list.items, items->list.count, sizeof items->list.items[0], compare_items);
+    }
     ph_array_fini(&r.rows);
     json_decref(r.users);
-    json_decref(r.ids);
     return result;
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The records of a store that give or restrict access (the column `access` of account/records.def), as a sorted list. An item's id
- * names people by their ids, so it is the same in two stores whatever was renamed.
+ * names people by their ids.
  *
- * It is the one answer to who can open an account or get its mail: restores compare two such lists, and the commands that show or end
- * access read that of one user or customer (admin/operations/accounts/access.h). Threads: one. Blocking.
+ * It is the one answer to who can open an account or get its mail: the commands that show or end access
+ * read the list of one user or customer (admin/operations/accounts/access.h). Threads: one. Blocking.
  */
 #ifndef PH_ADMIN_RECOVERY_ACCESS_ITEMS_H
 #define PH_ADMIN_RECOVERY_ACCESS_ITEMS_H
@@ -22,14 +22,13 @@ struct ph_access_item {
     const char *owner; /* the id of the item of its user, domain or mailbox; may be NULL */
     const char *name;  /* for the operator; for a user its address, and for a domain or a mailbox as stored */
     struct ph_bytes value;
-    struct ph_bytes hash; /* of a token or a password; no other site has the same */
     /* These are NULL where they do not apply. */
     const char *of;             /* the user, address, domain or "all" that it is about */
     const char *party;          /* the name that gets the access or the mail; NULL for a credential */
     const char *detail;         /* such as a mailbox, the name of a token, or the terms of a deputy */
     enum ph_rule_author author; /* of a rule */
     /* What its kind needs to write it. */
-    struct ph_id user; /* of a user, a mailbox or a record of one, in the store that was read */
+    struct ph_id user; /* of a user, a mailbox or a record of one */
     const char *place[2];
     unsigned number;
 };
@@ -46,37 +45,20 @@ struct ph_access_job {
     struct ph_id user;
     struct ph_bytes domains; /* separated by spaces */
     struct ph_bytes mailbox; /* with a user: of their shares, only those of this one; empty: all */
-    uint64_t
-        revoked_us; /* the time that a revocation notes for `apply` (admin/account/withdrawn.h); 0: now */
 };
 
 /* Returns the `access` of KIND. */
 const struct ph_record_access *ph_access_of(const struct ph_record_kind *kind);
 
-/* Fills a zeroed list. People get the ids that they have in REFERENCE, unless that is NULL. Texts are in the job's arena. */
-int ph_access_items_read(const struct ph_access_job *job, const struct ph_admin *reference,
-                         struct ph_access_items *items) PH_MUST_USE;
-void ph_access_items_sort(struct ph_access_items *items);
+/* Fills a zeroed list. Texts are in the job's arena. */
+int ph_access_items_read(const struct ph_access_job *job, struct ph_access_items *items) PH_MUST_USE;
 /* Returns NULL if there is none, or if ID is NULL. */
 const struct ph_access_item *ph_access_items_find(const struct ph_access_items *items, const char *id);
-
-/* Returns the id of an item of KIND. The SUBJECT of a user is "u:" and the user's id, and that of a domain starts with "@". */
-const char *ph_access_id(struct ph_arena *arena, int kind, const char *subject);
-/* Returns the subject and what follows it. */
-const char *ph_access_subject(const struct ph_access_item *item);
-/* Returns the id of a mapping. Its source and target are subjects, or other addresses. */
-const char *ph_access_mapping_id(struct ph_arena *arena, unsigned type, const char *source,
-                                 const char *target);
 
 /* Finds the canonical address in TO, the destination of a Sieve action as the user wrote it. */
 bool ph_access_destination(struct ph_bytes to, struct ph_arena *arena, struct ph_bytes *out_address);
 
-/* ---- access_write.c; OWN lists the job's store ---- */
-
-/* Stores ITEM, which is of another store. */
-int ph_access_item_put(const struct ph_access_job *job, const struct ph_access_items *own,
-                       const struct ph_access_item *item) PH_MUST_USE;
-/* Ends the access that ITEM of OWN gives. A user or a domain is suspended, and keeps its mail. */
+/* Ends the access that ITEM of OWN gives to its party (access_write.c). */
 int ph_access_item_revoke(const struct ph_access_job *job, const struct ph_access_items *own,
                           const struct ph_access_item *item) PH_MUST_USE;
 

@@ -3,7 +3,6 @@
 
 #include "account/subject.h"
 #include "admin/account/account_data.h"
-#include "admin/recovery/lost_access.h"
 #include "admin/recovery/recovery.h"
 #include "base/array.h"
 #include "base/local.h"
@@ -46,35 +45,25 @@ static void complete_removals(const struct ph_admin *admin, const struct ph_copy
 }
 
 static int settle(const struct ph_admin *admin, const struct ph_copy_release *options, struct ph_arena *arena,
-                  struct ph_buf *out_access, struct ph_error *err)
+                  struct ph_error *err)
 {
-    struct ph_error cause = {0};
     /* A pass of this process may have written states. */
     PH_TRY(ph_account_states_load(ph_accounts_states(admin->accounts), err));
     PH_TRY(ph_settle_renames(admin->accounts, err));
     complete_removals(admin, options, arena);
-    PH_TRY(ph_subjects_index(admin->accounts, err));
-    if (!options->is_for_cluster && ph_lost_access_keys(admin, out_access, &cause) != PH_OK) {
-        options->warn(options->ctx,
-                      ph_arena_printf(
-                          arena, "`mirror recover` will not list the shares that the source has revoked: %s",
-                          cause.text));
-    }
-    return PH_OK;
+    return ph_subjects_index(admin->accounts, err);
 }
 
 int ph_copy_release(const struct ph_admin *admin, const struct ph_copy_release *options, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
-    PH_LOCAL_BUF(access, SIZE_MAX);
-    struct ph_migration_store store = ph_admin_migration_store(admin, &arena);
+    const struct ph_migration_store store = ph_admin_migration_store(admin, &arena);
     bool is_copy = false;
     int result = ph_settle_is_needed(&store, &is_copy, err);
-    result = result == PH_OK && is_copy ? settle(admin, options, &arena, &access, err) : result;
+    result = result == PH_OK && is_copy ? settle(admin, options, &arena, err) : result;
     if (result != PH_OK) {
         return result == PH_ENOTFOUND ? PH_EUNAVAILABLE : result;
     }
-    store.baseline_keys = ph_buf_view(&access);
     return options->is_for_cluster ? ph_migration_release_for_cluster(&store, err)
                                    : ph_migration_release(&store, err);
 }

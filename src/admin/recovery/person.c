@@ -3,7 +3,6 @@
 
 #include <xxhash.h>
 
-#include "account/mapping/groups.h"
 #include "base/local.h"
 #include "store/account/directory_link.h"
 #include "store/account/user.h"
@@ -84,25 +83,4 @@ int ph_person_find(const struct ph_admin *admin, const struct ph_person *person,
                                 (ph_id_eq(row.previous, person->id) || ph_id_is_renamed(states, person->id));
     }
     return PH_OK;
-}
-
-struct skipping {
-    const struct ph_admin *admin;
-    struct ph_error *err;
-};
-
-/* Ends USER, an id of the other store, if it is still due here. */
-static int skip_id(struct ph_id user, void *ctx)
-{
-    const struct skipping *s = ctx;
-    struct ph_accounts *accounts = s->admin->accounts;
-    int result = ph_user_is_current(accounts, user) ? ph_store_user_check(s->admin->db, user, s->err) : PH_OK;
-    result = result == PH_ENOTFOUND ? ph_group_check(accounts, ph_user_name(accounts, user), s->err) : result;
-    return result == PH_ENOTFOUND ? ph_id_retire(accounts, user, s->err) : result;
-}
-
-int ph_person_skip_ids(const struct ph_admin *admin, const struct ph_admin *other, struct ph_error *err)
-{
-    return ph_store_user_each(other->db, PH_BYTES(""), PH_BYTES(""), skip_id, &(struct skipping){admin, err},
-                              err);
 }

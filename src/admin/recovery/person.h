@@ -27,10 +27,6 @@ struct ph_person_match {
 int ph_person_find(const struct ph_admin *admin, const struct ph_person *person, struct ph_arena *arena,
                    struct ph_person_match *out_match, struct ph_error *err) PH_MUST_USE;
 
-/* Makes sure that no later user of ADMIN's store is taken for one that only OTHER has. */
-int ph_person_skip_ids(const struct ph_admin *admin, const struct ph_admin *other,
-                       struct ph_error *err) PH_MUST_USE;
-
 struct ph_user_row;
 /* Returns the id of the directory entry of ROW, or nothing. */
 struct ph_bytes ph_person_entry(const struct ph_user_row *row);

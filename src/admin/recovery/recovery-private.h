@@ -12,19 +12,23 @@ struct ph_recovery_run {
     const struct ph_recovery *recovery;
     struct ph_migration_store old;
     struct ph_source_info identity;
-    struct ph_buf baseline;           /* sorted; as it was when the run began */
-    struct ph_buf recovered;          /* keys that the live store has not recorded yet */
+    /* Sorted keys, as they were when the run began. */
+    struct ph_buf common;      /* the baseline of the live store */
+    struct ph_buf baseline;    /* the same with recovery->known */
+    struct ph_buf own;         /* the baseline of the old store, if it has one */
+    const struct ph_buf *base; /* one of the first and the last: what the old store had before its changes */
+    bool has_absences;         /* what the old store lacks of that, it has removed */
+    struct ph_buf recovered;   /* keys that the live store has not recorded yet */
     struct ph_account_states *states; /* of the old store */
     struct ph_id chosen;              /* of recovery->user, in the old store */
     const char *restore; /* identifies the restore that replaced the old store; NULL after a promotion */
     json_t *added;       /* the ids of the users that this run has added, or would, as a set */
+    json_t *mapped;      /* the same for the aliases and groups that both stores agree on */
+    json_t *named;       /* the same for the users whose address the old store had lost */
     json_t *reported;    /* the changes, as a set */
     struct ph_arena *arena;
     struct ph_error *err;
 };
-
-int ph_recovery_identity(const struct ph_admin *admin, struct ph_source_info *out_info,
-                         struct ph_error *err) PH_MUST_USE;
 
 /* Runs a step of admin/operations/mail/recover.h, and takes the reference to ARGUMENTS. CONTENT, OUT and OUT_ANSWER may be NULL. */
 int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct ph_buf *content,
@@ -44,17 +48,12 @@ struct ph_recovery_account {
     struct ph_id id;  /* of USER */
     bool is_removed;  /* by the live store */
     bool is_ended;    /* the old id is not current there */
-    bool is_new;      /* the live store has never had it, and its name is free */
+    bool is_new;      /* this run has added it, or would */
 };
 
 /* Finds the live account of the old account ID. */
 int ph_recovery_locate(struct ph_recovery_run *run, struct ph_id id,
                        struct ph_recovery_account *out_account) PH_MUST_USE;
-/* The same, but adds a new account. */
-int ph_recovery_provide(struct ph_recovery_run *run, struct ph_id id,
-                        struct ph_recovery_account *out_account) PH_MUST_USE;
-/* Adds the domains that only the old store has. */
-int ph_recovery_domains(struct ph_recovery_run *run) PH_MUST_USE;
 /* Gives an address to the users whose address a damaged old store has lost. It writes to that store, which is a temporary copy. */
 int ph_recovery_name_users(struct ph_recovery_run *run) PH_MUST_USE;
 /* Applies recovery->user and recovery->into. PH_ENOTFOUND: either user. */
@@ -70,7 +69,8 @@ bool ph_recovery_is_local_error(int result);
 
 int ph_recovery_mail(struct ph_recovery_run *run) PH_MUST_USE;
 int ph_recovery_queue(struct ph_recovery_run *run) PH_MUST_USE;
-int ph_recovery_changes(struct ph_recovery_run *run) PH_MUST_USE;
-int ph_recovery_lost_access(struct ph_recovery_run *run) PH_MUST_USE;
+/* Runs ADD_MAIL when the accounts are in place, and then adds the shares of the new mailboxes. */
+int ph_recovery_settings(struct ph_recovery_run *run,
+                         int (*add_mail)(struct ph_recovery_run *run)) PH_MUST_USE;
 
 #endif

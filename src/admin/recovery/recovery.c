@@ -5,6 +5,7 @@
 #include "admin/recovery/recovery-private.h"
 #include "base/local.h"
 #include "db/evidence.h"
+#include "migrate/store/standby.h"
 
 static int take_content(void *ctx, struct ph_bytes bytes, struct ph_error *err)
 {
@@ -72,6 +73,11 @@ int ph_recovery_skip_damage(struct ph_recovery_run *run, int result, const char 
 static void report_damage(const struct ph_recovery *recovery)
 {
     struct ph_error found = {0};
+    if (recovery->lacks_settings && recovery->scope == PH_RECOVER_ALL) {
+        recovery->problem(
+            recovery->ctx, "changes of settings",
+            "the old store has lost rows, so its removals are unknown, and an added user may lack a password or settings");
+    }
     if (ph_evidence_check_kind(ph_db_evidence(recovery->old->db), PH_PROBLEM_DAMAGE, &found) != PH_OK) {
         recovery->problem(recovery->ctx, "old store", found.text);
     }
@@ -83,7 +89,7 @@ static int ask_old(void *ctx, struct ph_bytes request, ph_migration_write *write
     return ph_migration_answer(ctx, request, write, write_ctx, err);
 }
 
-int ph_recovery_identity(const struct ph_admin *admin, struct ph_source_info *out_info, struct ph_error *err)
+static int identify(const struct ph_admin *admin, struct ph_source_info *out_info, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
     struct ph_migration_store store = ph_admin_migration_store(admin, &arena);
@@ -96,43 +102,59 @@ int ph_recovery_prepare(const struct ph_admin *restored, const struct ph_admin *
     PH_LOCAL_ARENA(arena);
     struct ph_source_info source;
     const struct ph_migration_store store = ph_admin_migration_store(restored, &arena);
-    PH_TRY(ph_recovery_identity(replaced, &source, err));
+    PH_TRY(identify(replaced, &source, err));
     return ph_baseline_record_restore(&store, source.identity, err);
+}
+
+/* A store that does not continue the backup lacks what its own backup lacked, and that is no change. The live store remembers such a
+ * store for a later `mirror recover`. */
+static int choose_base(struct ph_recovery_run *run)
+{
+    const struct ph_recovery *recovery = run->recovery;
+    PH_LOCAL_BUF(mark, SIZE_MAX);
+    ph_buf_str(&mark, "apart ");
+    PH_TRY(ph_standby_marker(run->old.db, &mark, run->err));
+    const bool is_apart = recovery->known != NULL
+                              ? !recovery->is_origin
+                              : ph_baseline_has(&run->common, PH_BASELINE_APPLIED, ph_buf_view(&mark));
+    if (is_apart && recovery->known != NULL) {
+        ph_baseline_put(&run->recovered, PH_BASELINE_APPLIED, ph_buf_view(&mark));
+    }
+    run->base = is_apart && run->own.len > 0 ? &run->own : &run->common;
+    run->has_absences = !recovery->lacks_settings && !(is_apart && run->own.len == 0);
+    return PH_OK;
 }
 
 static int begin(struct ph_recovery_run *run)
 {
     struct ph_buf *known = run->recovery->known;
-    json_t *answer = NULL;
-    int result = ph_recovery_identity(run->recovery->old, &run->identity, run->err);
-    if (result == PH_OK) {
-        result =
-            ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "begin", "source", run->identity.identity),
-                            NULL, &run->baseline, &answer);
-    }
+    json_auto_t *answer = NULL;
+    PH_TRY(identify(run->recovery->old, &run->identity, run->err));
+    PH_TRY(ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "begin", "source", run->identity.identity),
+                           NULL, &run->common, &answer));
     run->restore = ph_recovery_text(run, answer, "restore");
-    json_decref(answer);
-    if (result == PH_OK && known != NULL) {
-        ph_buf_bytes(&run->baseline, ph_buf_view(known));
-        result = ph_baseline_read_restore(run->old.db, take_content, known, run->err);
-        result = ph_recovery_skip_damage(run, result, "the record of an earlier restore");
+    if (run->restore != NULL) {
+        PH_TRY(ph_recovery_skip_damage(run,
+                                       ph_baseline_read_last(run->old.db, take_content, &run->own, run->err),
+                                       "the record of an earlier restore"));
     }
+    ph_buf_bytes(&run->baseline, ph_buf_view(&run->common));
+    if (known != NULL) {
+        ph_buf_bytes(&run->baseline, ph_buf_view(known));
+        ph_buf_bytes(known, ph_buf_view(&run->own));
+    }
+    ph_baseline_sort(&run->common);
     ph_baseline_sort(&run->baseline);
-    return result;
+    ph_baseline_sort(&run->own);
+    return choose_base(run);
 }
 
-static int list_changes(struct ph_recovery_run *run)
+/* A dry run lists the mail also if the scope leaves it out. */
+static int add_mail(struct ph_recovery_run *run)
 {
-    const struct ph_recovery *recovery = run->recovery;
-    if (recovery->lacks_settings) {
-        recovery->problem(
-            recovery->ctx, "changes of settings",
-            "not listed, because the old store has lost rows; an added user may lack a password or settings");
-        return PH_OK;
-    }
-    PH_TRY(ph_recovery_skip_damage(run, ph_recovery_changes(run), "changes of settings"));
-    return run->restore == NULL
-               ? ph_recovery_skip_damage(run, ph_recovery_lost_access(run), "changes of access")
+    PH_TRY(ph_recovery_skip_damage(run, ph_recovery_queue(run), "queued mail"));
+    return run->recovery->scope != PH_RECOVER_NOTHING || run->recovery->is_dry
+               ? ph_recovery_skip_damage(run, ph_recovery_mail(run), "users")
                : PH_OK;
 }
 
@@ -142,25 +164,28 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
     ph_arena_init(&arena, 0);
     struct ph_recovery_run run = {.recovery = recovery,
                                   .old = ph_admin_migration_store(recovery->old, &arena),
+                                  .common = PH_BUF(SIZE_MAX),
                                   .baseline = PH_BUF(SIZE_MAX),
+                                  .own = PH_BUF(SIZE_MAX),
                                   .recovered = PH_BUF(SIZE_MAX),
                                   .states = ph_accounts_states(recovery->old->accounts),
                                   .added = json_object(),
+                                  .mapped = json_object(),
+                                  .named = json_object(),
                                   .reported = json_object(),
                                   .arena = &arena,
                                   .err = err};
     int result = begin(&run);
     result = result == PH_OK && recovery->lacks_settings ? ph_recovery_name_users(&run) : result;
     result = result == PH_OK && recovery->user != NULL ? ph_recovery_choose(&run) : result;
-    result = result == PH_OK && run.restore != NULL
-                 ? ph_recovery_skip_damage(&run, ph_recovery_domains(&run), "domains")
-                 : result;
-    result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_mail(&run), "users") : result;
-    result = result == PH_OK ? ph_recovery_skip_damage(&run, ph_recovery_queue(&run), "queued mail") : result;
-    result = result == PH_OK ? list_changes(&run) : result;
+    result = result == PH_OK ? ph_recovery_settings(&run, add_mail) : result;
     report_damage(recovery);
     json_decref(run.added);
+    json_decref(run.mapped);
+    json_decref(run.named);
     json_decref(run.reported);
+    ph_buf_fini(&run.common);
+    ph_buf_fini(&run.own);
     ph_buf_fini(&run.baseline);
     ph_buf_fini(&run.recovered);
     ph_arena_fini(&arena);

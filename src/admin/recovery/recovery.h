@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Recovers the mail that only a former primary has, or a store that a restore has replaced. A message is missing if its id is not in the baseline of the live store
- * (migrate/store/baseline.h), so moves and deletions on either side do not matter. Recovered ids join the baseline.
+ * Recovers what only a former primary has, or a store that a restore has replaced: mail, queued mail, accounts and settings. Whatever is
+ * not in the baseline of the live store (migrate/store/baseline.h) has changed since the two parted. What is recovered joins the
+ * baseline, so a run can be repeated, and never overrides a later change.
  *
- * It reads the list of message ids of every mailbox, and the content of missing messages only. Threads: one. Blocking.
+ * It reads all settings, the list of message ids of every mailbox, and the content of missing messages only. Threads: one. Blocking.
  */
 #ifndef PH_ADMIN_RECOVERY_H
 #define PH_ADMIN_RECOVERY_H
@@ -25,8 +26,7 @@ struct ph_recovery_change {
     const char *text; /* such as "removed" */
     bool is_kept;     /* the live store has it now, or would after a run that is not dry */
     const char *why;  /* it is not kept although the scope has it; may be NULL */
-    bool
-        is_access; /* without it, the live store gives access that the old one has ended, or lacks a legal hold */
+    bool is_access;   /* it ends or changes access, or is a legal hold */
     /* Of a legal hold that was placed; otherwise NULL. */
     const char *hold_id;
     const char *hold_reason;
@@ -37,15 +37,14 @@ struct ph_recovery {
     struct ph_admin_peer old_peer;
     struct ph_admin_peer live;
     bool lacks_settings; /* OLD has lost rows of accounts or settings to damage */
-    bool
-        is_origin; /* of a restore: OLD had all that the backup has, so a baseline of its own does not count */
+    bool is_origin; /* of a restore: OLD had all that the backup has, so its own baseline does not count */
     enum ph_recovery_scope scope;
     bool is_dry; /* the callbacks report what would be done */
     /* Both or neither: the old account USER is the live account INTO. The live store remembers that. */
     const char *user;
     const char *into;
-    /* For a series of replaced stores, the newest first; else NULL. Each run skips the messages that the newer stores have
-     * accounted for, and adds those of its own. */
+    /* For a series of replaced stores, the newest first; else NULL. Each run skips what the newer stores have
+     * accounted for, and adds its own. */
     struct ph_buf *known;
     void *ctx;
     void (*user_added)(void *ctx, const char *user, bool is_in_directory);

@@ -58,7 +58,7 @@ static int merge_account(struct account *a, struct ph_id user)
     struct ph_recovery_account found;
     size_t count = 0;
     PH_TRY(ph_merge_count_new(&merge, &count, run->err));
-    PH_TRY(count > 0 || run->restore != NULL ? ph_recovery_provide(run, user, &found) : PH_OK);
+    PH_TRY(count > 0 ? ph_recovery_locate(run, user, &found) : PH_OK);
     if (count == 0) {
         return PH_OK;
     }

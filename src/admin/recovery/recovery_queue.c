@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Recovers queued mail. Its ids (queue/message.h) are those of the old store, and the live one may have others for the same people.
- * The message gets those, or is refused if one of them has no account.
+ * The message gets those, or is refused if one of them has no account. What the old store has done with a copied message
+ * is repeated here, so that no recipient gets it twice.
  */
 #include <stdlib.h>
 
@@ -9,9 +10,11 @@
 #include "admin/recovery/recovery-private.h"
 #include "base/json.h"
 #include "base/local.h"
+#include "db/evidence.h"
 #include "delivery/expand/holders.h"
 #include "jmap/account/submission_track.h"
 #include "migrate/store/queued.h"
+#include "queue/record.h"
 #include "store/account/submission.h"
 #include "store/account/user.h"
 
@@ -70,13 +73,14 @@ static int follow_id(struct ph_recovery_run *run, struct ph_id id, struct ph_id 
     const int result = is_current ? ph_store_user_check(run->old.db, id, run->err) : PH_OK;
     PH_TRY(result == PH_ENOTFOUND ? PH_OK : result);
     if (result == PH_OK) {
-        PH_TRY(ph_recovery_provide(run, id, &account));
+        PH_TRY(ph_recovery_locate(run, id, &account));
         if (account.user == NULL) {
             return account.is_removed || (!is_current && account.is_ended)
                        ? PH_OK
                        : ph_fail(run->err, PH_ECONFLICT, "%s", ph_recovery_advice(run, &account));
         }
     } else if (domain.len > 0 &&
+               json_object_getn(run->mapped, (const char *)id.text.ptr, id.text.len) == NULL &&
                ph_domain_check(run->recovery->old->accounts, domain, NULL) != PH_ENOTFOUND) {
         PH_TRY(follow_mapping(run, &account.id));
     }
@@ -175,42 +179,109 @@ static bool is_known(const struct ph_buf *keys, enum ph_baseline_kind kind, cons
     return ph_baseline_has(keys, kind, ph_baseline_name(id));
 }
 
-/* Reports the copied messages that have left the old queue and are still in the live one. */
-static int report_finished(struct ph_recovery_run *run, const struct ph_queued_ids *old)
+/* ---- The messages that both stores have had ---- */
+
+/* Applies ACTION to the live message ID, or only to RECIPIENT if that is not NULL, and reports TEXT. */
+static int act(struct ph_recovery_run *run, const struct ph_uuid *id, enum ph_queue_action action,
+               const char *recipient, const char *text)
 {
-    PH_LOCAL_BUF(live, SIZE_MAX);
-    PH_LOCAL_BUF(remaining, SIZE_MAX);
-    for (size_t i = 0; i < old->list.count; i++) {
-        ph_baseline_put(&remaining, PH_BASELINE_QUEUED, ph_baseline_name(&old->list.items[i]));
+    char name[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(id, name);
+    const int result = run->recovery->is_dry
+                           ? PH_OK
+                           : ph_recovery_ask(run,
+                                             json_pack("{s:s, s:s, s:i, s:s*}", "step", "act", "id", name,
+                                                       "at", (int)action, "key", recipient),
+                                             NULL, NULL, NULL);
+    const char *why = result == PH_EBUSY ? "it is being sent here" : NULL;
+    PH_TRY(result == PH_EBUSY || result == PH_ENOTFOUND ? PH_OK : result);
+    ph_recovery_report(run, &(struct ph_recovery_change){"queued message", name, text, why == NULL, why});
+    return PH_OK;
+}
+
+/* A hold is repeated only once, so that a release here stays. */
+static int hold(struct ph_recovery_run *run, const struct ph_uuid *id, enum ph_queue_action action,
+                const char *text)
+{
+    if (is_known(&run->common, PH_BASELINE_APPLIED, id)) {
+        return PH_OK;
     }
-    ph_baseline_sort(&remaining);
-    PH_TRY(ph_recovery_ask(run, json_pack("{s:s}", "step", "queued"), NULL, &live, NULL));
-    for (size_t at = 0; at + PH_UUID_BYTES <= live.len; at += PH_UUID_BYTES) {
-        struct ph_uuid id;
-        char text[PH_UUID_TEXT_LEN + 1];
-        memcpy(id.b, live.ptr + at, PH_UUID_BYTES);
-        if (is_known(&run->baseline, PH_BASELINE_QUEUED_COPY, &id) &&
-            !is_known(&remaining, PH_BASELINE_QUEUED, &id)) {
-            ph_uuid_format(&id, text);
-            ph_recovery_report(
-                run, &(struct ph_recovery_change){"queued message", text, "sent, bounced or deleted"});
+    PH_TRY(act(run, id, action, NULL, text));
+    ph_baseline_put(&run->recovered, PH_BASELINE_APPLIED, ph_baseline_name(id));
+    return PH_OK;
+}
+
+static int follow_message(struct ph_recovery_run *run, const struct ph_queue_message *old,
+                          const struct ph_queue_message *live)
+{
+    if (old->is_held && old->hold != PH_HOLD_RECOVERY && (!live->is_held || live->hold == PH_HOLD_RECOVERY)) {
+        PH_TRY(hold(run, &live->id, old->hold == PH_HOLD_ACCOUNT ? PH_QUEUE_HOLD_ACCOUNT : PH_QUEUE_HOLD,
+                    "held"));
+    }
+    for (unsigned i = 0; i < old->recipient_count && old->recipient_count == live->recipient_count; i++) {
+        const struct ph_queue_recipient *one = &live->recipients[i];
+        if (old->recipients[i].result.state != PH_QUEUE_PENDING && one->result.state == PH_QUEUE_PENDING) {
+            const char *text = ph_arena_printf(run->arena, "sent, bounced or deleted for %s", one->address);
+            PH_TRY(run->recovery->scope == PH_RECOVER_NOTHING
+                       ? act(run, &live->id, PH_QUEUE_HOLD_RECOVERY, NULL,
+                             ph_arena_printf(run->arena, "%s; it is on hold", text))
+                       : act(run, &live->id, PH_QUEUE_DELETE_RECIPIENTS, one->address, text));
         }
     }
     return PH_OK;
 }
 
+/* A damaged store may have lost the message. One that has gone back, which is recovered for its mail only, may never have had it. */
+static int follow_absence(struct ph_recovery_run *run, const struct ph_uuid *id)
+{
+    const struct ph_recovery *recovery = run->recovery;
+    if (!is_known(run->base, PH_BASELINE_QUEUED_COPY, id) ||
+        (recovery->lacks_settings && recovery->scope == PH_RECOVER_MAIL)) {
+        return PH_OK;
+    }
+    if (!run->has_absences ||
+        ph_evidence_check_kind(ph_db_evidence(run->old.db), PH_PROBLEM_DAMAGE, NULL) != PH_OK) {
+        return hold(run, id, PH_QUEUE_HOLD_RECOVERY, "perhaps sent, bounced or deleted; it is on hold");
+    }
+    return recovery->scope == PH_RECOVER_NOTHING
+               ? act(run, id, PH_QUEUE_HOLD_RECOVERY, NULL, "sent, bounced or deleted; it is on hold")
+               : act(run, id, PH_QUEUE_DELETE, NULL, "sent, bounced or deleted");
+}
+
+static int compare(void *ctx, const struct ph_flat_row *old, const struct ph_flat_row *live)
+{
+    struct ph_recovery_run *run = ctx;
+    const struct ph_uuid *id = &(old != NULL ? old : live)->at[0].uuid;
+    if (old == NULL) {
+        return follow_absence(run, id);
+    }
+    if (!is_known(&run->baseline, PH_BASELINE_QUEUED, id) &&
+        !is_known(&run->baseline, PH_BASELINE_QUEUED_COPY, id)) {
+        return run->recovery->scope != PH_RECOVER_NOTHING || run->recovery->is_dry ? recover_queued(run, id)
+                                                                                   : PH_OK;
+    }
+    if (live == NULL || !is_known(&run->common, PH_BASELINE_QUEUED_COPY, id)) {
+        return PH_OK;
+    }
+    struct ph_queue_snapshot states[2] = {0};
+    int result = ph_queue_record_decode(old->at[1].bytes, &states[0], run->err);
+    result = result == PH_OK ? ph_queue_record_decode(live->at[1].bytes, &states[1], run->err) : result;
+    result = result == PH_OK ? follow_message(run, &states[0].message, &states[1].message) : result;
+    free(states[0].message.recipients);
+    free(states[1].message.recipients);
+    return result;
+}
+
 int ph_recovery_queue(struct ph_recovery_run *run)
 {
-    struct ph_queued_ids old = {0};
-    int result = ph_queued_ids(run->old.queue, false, &old, run->err);
-    for (size_t i = 0; result == PH_OK && i < old.list.count; i++) {
-        const struct ph_uuid *id = &old.list.items[i];
-        if (!is_known(&run->baseline, PH_BASELINE_QUEUED, id) &&
-            !is_known(&run->baseline, PH_BASELINE_QUEUED_COPY, id)) {
-            result = recover_queued(run, id);
-        }
-    }
-    result = result == PH_OK ? report_finished(run, &old) : result;
-    ph_array_fini(&old.list);
-    return result;
+    PH_LOCAL_BUF(old_list, SIZE_MAX);
+    PH_LOCAL_BUF(live_list, SIZE_MAX);
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows old = {0};
+    PH_LOCAL(ph_flat_rows_fini) struct ph_flat_rows live = {0};
+    PH_TRY(ph_queued_list(run->old.queue, &old_list, run->err));
+    PH_TRY(ph_recovery_ask(run, json_pack("{s:s}", "step", "queued"), NULL, &live_list, NULL));
+    PH_TRY(ph_flat_rows_index(&old, ph_buf_view(&old_list), PH_QUEUED_STATE_TYPES, 1, run->err));
+    PH_TRY(ph_flat_rows_index(&live, ph_buf_view(&live_list), PH_QUEUED_STATE_TYPES, 1, run->err));
+    PH_TRY(ph_flat_rows_compare(&old, &live, true, compare, run));
+    return ph_recovery_note(run);
 }

@@ -5,6 +5,8 @@
  */
 #include "auth/password/user_password.h"
 
+#include <sodium.h>
+
 #include "account/account_state.h"
 #include "account/address.h"
 #include "account/directory/directory.h"
@@ -34,12 +36,28 @@ int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes address
     return ph_james_password_hash(algorithm, address, bytes, out_hash, err);
 }
 
-static void derive_scram(const struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
-                         struct ph_user_row *row)
+/* SCRAM's salt marks a renewal: it is then a digest of the hash. The hash has a secret random salt, so a client cannot tell. */
+static void salt_of_renewal(struct ph_bytes hash, uint8_t out[PH_SCRAM_SALT_BYTES])
+{
+    (void)crypto_generichash(out, PH_SCRAM_SALT_BYTES, hash.ptr, hash.len, NULL, 0);
+}
+
+bool ph_password_is_renewed(struct ph_bytes hash, struct ph_bytes scram_salt)
+{
+    uint8_t salt[PH_SCRAM_SALT_BYTES];
+    salt_of_renewal(hash, salt);
+    return ph_bytes_eq(scram_salt, ph_bytes_of(salt, sizeof salt));
+}
+
+static void derive_scram(const struct ph_accounts *accounts, struct ph_bytes prepared, bool is_renewal,
+                         struct ph_arena *arena, struct ph_user_row *row)
 {
     uint8_t salt[PH_SCRAM_SALT_BYTES];
     struct ph_scram_keys keys;
     ph_rand_fill(ph_accounts_options(accounts)->rand, salt, sizeof salt);
+    if (is_renewal) {
+        salt_of_renewal(row->password, salt);
+    }
     ph_scram_derive(prepared, ph_bytes_of(salt, sizeof salt), PH_SCRAM_ITERATIONS, &keys);
     row->has_scram = true;
     row->scram_salt = ph_arena_bytes(arena, ph_bytes_of(salt, sizeof salt));
@@ -50,15 +68,15 @@ static void derive_scram(const struct ph_accounts *accounts, struct ph_bytes pre
 }
 
 /* James would not change the keys of SCRAM with the password, so a shared keyspace has none. */
-static int hash_prepared(struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
-                         struct ph_user_row *row, struct ph_error *err)
+static int hash_prepared(struct ph_accounts *accounts, struct ph_bytes prepared, bool is_renewal,
+                         struct ph_arena *arena, struct ph_user_row *row, struct ph_error *err)
 {
     char hash[PH_PASSWORD_HASH_MAX];
     PH_TRY(
         ph_accounts_hash(accounts, ph_user_name(accounts, row->id), prepared, arena, &row->alg, hash, err));
     row->password = ph_bytes_str(ph_arena_strdup(arena, ph_bytes_str(hash)));
     if (!ph_accounts_options(accounts)->is_shared_with_james) {
-        derive_scram(accounts, prepared, arena, row);
+        derive_scram(accounts, prepared, is_renewal, arena, row);
     }
     return PH_OK;
 }
@@ -69,11 +87,11 @@ int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password
     if (ph_accounts_options(accounts)
             ->is_shared_with_james) { /* James hashes the bytes that the client sends */
         PH_TRY(ph_james_password_check_new(password, err));
-        return hash_prepared(accounts, password, arena, row, err);
+        return hash_prepared(accounts, password, false, arena, row, err);
     }
     PH_LOCAL(ph_buf_wipe) struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
     PH_TRY(ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err));
-    return hash_prepared(accounts, ph_buf_view(&prepared), arena, row, err);
+    return hash_prepared(accounts, ph_buf_view(&prepared), false, arena, row, err);
 }
 
 int ph_user_approve_password(struct ph_accounts *accounts, const struct ph_user_row *row,
@@ -90,7 +108,7 @@ int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *se
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     struct ph_user_row row = {.id = seen->id};
-    PH_TRY(hash_prepared(accounts, prepared, &arena, &row, err));
+    PH_TRY(hash_prepared(accounts, prepared, true, &arena, &row, err));
     /* A lockdown during the hashing must not be undone. */
     PH_TRY(ph_valid_after_holds(accounts, seen) ? ph_fail(err, PH_EDENIED, "the account is locked down")
                                                 : ph_user_approve_password(accounts, &row, err));

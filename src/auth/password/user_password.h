@@ -15,6 +15,9 @@ int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes address
 int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
                           struct ph_user_row *row, struct ph_error *err) PH_MUST_USE;
 
+/* Reports whether a login has made the stored HASH from an earlier form of the same password. SCRAM_SALT is that of its row. */
+bool ph_password_is_renewed(struct ph_bytes hash, struct ph_bytes scram_salt);
+
 /* Precedes storing the new password in ROW. Without it, that of an account that was ever locked down does not log in. */
 int ph_user_approve_password(struct ph_accounts *accounts, const struct ph_user_row *row,
                              struct ph_error *err) PH_MUST_USE;

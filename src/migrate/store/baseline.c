@@ -158,12 +158,16 @@ bool ph_baseline_is_of_restore(struct ph_db *db, struct ph_bytes source)
     return read_head(db, &head, &(struct ph_error){0}) == PH_OK && is_of(&head, source);
 }
 
-int ph_baseline_read_restore(struct ph_db *db, ph_migration_write *write, void *ctx, struct ph_error *err)
+int ph_baseline_read_last(struct ph_db *db, ph_migration_write *write, void *ctx, struct ph_error *err)
 {
     struct head head = {RESTORE_HEAD_NAME};
-    const int result = read_head(db, &head, err);
+    int result = read_head(db, &head, err);
+    if (result == PH_ENOTFOUND) {
+        head.name = HEAD_NAME;
+        result = read_head(db, &head, err);
+    }
     if (result != PH_OK) {
-        return result == PH_ENOTFOUND ? PH_OK : result;
+        return result == PH_ENOTFOUND || result == PH_EINVALID ? PH_OK : result;
     }
     return read_keys(db, &head, write, ctx, err);
 }
@@ -202,19 +206,12 @@ int ph_baseline_add(struct ph_db *db, struct ph_bytes keys, struct ph_error *err
 
 /* ---- Recording ---- */
 
-bool ph_baseline_first_id(const struct ph_pop3_uidls *uidls, size_t at, struct ph_uuid *out_id)
-{
-    const char *uidl = ph_pop3_uidls_find(uidls, at);
-    return uidl != NULL && ph_uuid_parse(ph_bytes_str(uidl), out_id) == PH_OK;
-}
-
 static int put_messages(const struct ph_migration_store *store, const struct ph_uuid *mailbox,
                         struct ph_buf *keys, uint64_t *newest_us, struct ph_error *err)
 {
     const uint64_t now_us = ph_real_us(store->clock);
     PH_LOCAL_HEAP struct ph_pop3_entry *entries = NULL;
     PH_LOCAL(ph_pop3_uidls_free) struct ph_pop3_uidls uidls = {0};
-    struct ph_uuid first_id;
     size_t count = 0;
     PH_TRY(ph_listing_read(store->mailboxes, mailbox, SIZE_MAX, &entries, &count, &uidls, NULL, err));
     for (size_t i = 0; i < count; i++) {
@@ -222,9 +219,6 @@ static int put_messages(const struct ph_migration_store *store, const struct ph_
         const uint64_t time_us = ph_uuid_is_time(id) ? ph_uuid_unix_us(id) : 0;
         *newest_us = time_us > *newest_us && time_us <= now_us ? time_us : *newest_us;
         ph_baseline_put(keys, PH_BASELINE_MESSAGE, ph_baseline_name(id));
-        if (ph_baseline_first_id(&uidls, i, &first_id)) {
-            ph_baseline_put(keys, PH_BASELINE_MESSAGE, ph_baseline_name(&first_id));
-        }
     }
     return PH_OK;
 }
@@ -254,7 +248,6 @@ static int record(const struct ph_migration_store *store, struct head head,
     struct ph_buf keys = PH_BUF(SIZE_MAX);
     const size_t count = mailboxes->list.count;
     *out_newest_us = 0;
-    ph_buf_bytes(&keys, store->baseline_keys);
     int result = put_queue(store, strcmp(head.name, RESTORE_HEAD_NAME) == 0, &keys, err);
     result = result == PH_OK ? ph_baseline_put_rows(store, &keys, err) : result;
     for (size_t i = 0; result == PH_OK && i <= count; i++) {

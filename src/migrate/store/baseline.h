@@ -3,7 +3,7 @@
  * The baseline of a released copy: what it had of its source, and what has been recovered since. Whatever else the source has never
  * reached this store. Counters could not tell that: they run ahead of the messages, and a moved message gets a new UID.
  *
- * It is a set of 64-bit keys, stored in rows of taskprogress: 8 bytes for each message. Threads: one. Blocking.
+ * It is a set of 64-bit keys, stored in rows of taskprogress: 8 bytes for each message, and 16 for each row of settings. Threads: one. Blocking.
  */
 #ifndef PH_MIGRATE_STORE_BASELINE_H
 #define PH_MIGRATE_STORE_BASELINE_H
@@ -16,8 +16,12 @@ enum ph_baseline_kind {
     PH_BASELINE_MESSAGE,
     PH_BASELINE_QUEUED, /* moved or recovered */
     PH_BASELINE_QUEUED_COPY,
-    PH_BASELINE_ROW,
+    PH_BASELINE_ROW,     /* by its name */
     PH_BASELINE_ACCOUNT, /* by its id */
+    PH_BASELINE_KEY,     /* of a row. The empty one says that the baseline has these. */
+    PH_BASELINE_APPLIED, /* a change of the source: the name of a row, or the key of one that it has removed */
+    PH_BASELINE_DECLINED, /* the same, where this store's own change has won */
+    PH_BASELINE_SKIPPED,  /* the id of a user whom a restore has left out */
 };
 
 /* Keys are kept in a struct ph_buf, in their stored form. */
@@ -30,10 +34,6 @@ static inline struct ph_bytes ph_baseline_name(const struct ph_uuid *id)
 {
     return ph_bytes_of(id->b, sizeof id->b);
 }
-
-struct ph_pop3_uidls;
-/* A recovered message has a new id, and its first one as its UIDL. Finds that for the entry AT of a listing. */
-bool ph_baseline_first_id(const struct ph_pop3_uidls *uidls, size_t at, struct ph_uuid *out_id);
 
 /* ---- In the released store ---- */
 
@@ -56,33 +56,29 @@ int ph_baseline_add(struct ph_db *db, struct ph_bytes keys, struct ph_error *err
 int ph_baseline_record_restore(const struct ph_migration_store *store, const char *source,
                                struct ph_error *err) PH_MUST_USE;
 bool ph_baseline_is_of_restore(struct ph_db *db, struct ph_bytes source);
-/* Passes the keys of that baseline to WRITE, if DB has one. */
-int ph_baseline_read_restore(struct ph_db *db, ph_migration_write *write, void *ctx,
-                             struct ph_error *err) PH_MUST_USE;
+/* Passes the keys of that baseline to WRITE, or else those of the release, if DB has either. */
+int ph_baseline_read_last(struct ph_db *db, ph_migration_write *write, void *ctx,
+                          struct ph_error *err) PH_MUST_USE;
 
 /* ---- Accounts and settings: baseline_rows.c ---- */
 
+/* The key is the same for all versions of a row, and the name changes with its value. */
+#define PH_BASELINE_ROW_TYPES "bbtb"
+enum { PH_ROW_KEY, PH_ROW_NAME, PH_ROW_TABLE, PH_ROW_FIELDS };
+/* Two tables besides those of a pass. A mailbox is its id, owner, name and UIDVALIDITY. A share adds an identifier and one right. */
+#define PH_BASELINE_MAILBOXES "mailbox"
+#define PH_BASELINE_SHARES "aclv2"
+
+/* Returns the types of the fields of TABLE. */
+const char *ph_baseline_row_types(struct ph_bytes table);
+/* Appends a record of PH_BASELINE_ROW_TYPES for each row of STORE. */
+int ph_baseline_list_rows(const struct ph_migration_store *store, bool has_audit, struct ph_buf *out,
+                          struct ph_error *err) PH_MUST_USE;
 int ph_baseline_put_rows(const struct ph_migration_store *store, struct ph_buf *keys,
                          struct ph_error *err) PH_MUST_USE;
-/* Lists the rows of one of the tables that ph_baseline_compare asks for. */
-int ph_baseline_read_table(const struct ph_migration_store *store, struct ph_bytes table, struct ph_buf *out,
-                           struct ph_error *err) PH_MUST_USE;
-
-struct ph_baseline_comparison {
-    const struct ph_buf *keys; /* sorted */
-    const struct ph_migration_store *source;
-    /* Runs ph_baseline_read_table on the released store. */
-    int (*read_table)(void *ctx, const char *table, struct ph_buf *out, struct ph_error *err);
-    /* May be called several times for one thing. NAME may be empty. */
-    void (*change)(void *ctx, const char *kind, const char *name, const char *text);
-    /* Gets the changed rows of the tables user and rrt, and the account states in annotation, instead of CHANGE. */
-    int (*describe)(void *ctx, const char *table, const struct ph_flat_row *source,
-                    const struct ph_flat_row *released);
-    /* Returns the address under which the operator finds USER. It lasts as long as the comparison. */
-    struct ph_bytes (*address_of)(void *ctx, struct ph_id user);
-    void *ctx;
-};
-/* Reports the accounts and settings that the source changed after the baseline, unless the released store has the same change. */
-int ph_baseline_compare(const struct ph_baseline_comparison *comparison, struct ph_error *err) PH_MUST_USE;
+/* Adds to PLAN what stores or removes ROW in the pass's table NAME. The plan borrows from ROW. */
+int ph_baseline_plan_row(const struct ph_migration_store *store, struct ph_bytes name,
+                         const struct ph_flat_row *row, bool is_put, unsigned audit_days,
+                         struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -27,7 +27,6 @@ struct ph_migration_store {
     struct ph_queue *queue; /* NULL: the store lacks its tables */
     const struct ph_clock *clock;
     const char *spool_directory;
-    struct ph_bytes baseline_keys;           /* a release adds them to its baseline (baseline.h) */
     bool reads_all_datacenters;              /* listings are as complete as those of a final pass */
     struct ph_source_check *check;           /* of a source that answers mirrors; otherwise NULL */
     const struct ph_migration_store *backup; /* supplies the content that is damaged here; may be NULL */

@@ -289,7 +289,7 @@ static int list_access(struct ph_operation *op, const struct ph_access_job *job,
                        struct ph_bytes grantee, json_t *out)
 {
     struct ph_access_items items = {0};
-    int result = ph_access_items_read(job, NULL, &items);
+    int result = ph_access_items_read(job, &items);
     result = result == PH_OK && job->mailbox.len == 0 ? add_other_names(job, with_aliases, grantee, &items)
                                                       : result;
     for (size_t i = 0; result == PH_OK && i < items.list.count; i++) {

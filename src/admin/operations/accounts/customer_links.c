@@ -126,7 +126,7 @@ int ph_customer_links_find(struct ph_operation *op, struct ph_bytes domain, stru
     const struct ph_bytes members = ph_customer_domains(op->admin->accounts, domain, &op->arena);
     const struct ph_bytes next = ph_customer_domains(op->admin->accounts, partner, &op->arena);
     const struct ph_access_job job = {op->admin, &op->arena, op->err, .domains = members};
-    PH_TRY(ph_access_items_read(&job, NULL, &links->items));
+    PH_TRY(ph_access_items_read(&job, &links->items));
     for (size_t i = 0; i < links->items.list.count; i++) {
         const struct ph_access_item *item = &links->items.list.items[i];
         const struct ph_bytes from = ph_grant_domain_of(ph_bytes_str(item->of));

@@ -3,22 +3,18 @@
 
 #include <stdlib.h>
 
-#include "account/domain_tenure.h"
 #include "admin/operations/functions.h"
 #include "admin/operations/store/store_read.h"
-#include "admin/recovery/lost_access.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/recovery.h"
-#include "admin/recovery/revocations.h"
+#include "admin/recovery/settings_write.h"
 #include "base/local.h"
 #include "delivery/expand/queued_names.h"
 #include "jmap/account/submission_track.h"
-#include "mailbox/acl/acl.h"
-#include "mailbox/maildrop/listing.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/queued.h"
+#include "migrate/store/standby.h"
 #include "store/account/user.h"
-#include "store/mailbox/acl.h"
 #include "store/task_progress.h"
 
 enum { PIECE_BYTES = 65536, CONTENT_BYTES_MAX = 1 << 30 };
@@ -49,31 +45,17 @@ static int begin(struct ph_operation *op, const struct ph_migration_store *store
     struct ph_bytes source = {0};
     PH_TRY(ph_op_text(op, "source", &source));
     PH_TRY(ph_baseline_read(store->db, source, op->sink->octets, op->sink->ctx, op->err));
-    int result = PH_OK;
     if (ph_baseline_is_of_restore(store->db, source)) {
-        uint64_t restored_us = 0;
-        result = ph_revocations_recorded_us(store->db, &restored_us, op->err);
-        json_object_set_new(op->result, "restore", json_sprintf("%llu", (unsigned long long)restored_us));
+        PH_LOCAL_BUF(marker, SIZE_MAX);
+        PH_TRY(ph_standby_marker(store->db, &marker, op->err));
+        json_object_set_new(op->result, "restore",
+                            json_sprintf("%lld", (long long)ph_standby_marker_digest(ph_buf_view(&marker))));
     }
     /* A further pass would delete the recovered mail. */
-    return result == PH_OK && !ph_op_flag(op, "dry-run") ? ph_migration_admit_server(store->db, op->err)
-                                                         : result;
+    return ph_op_flag(op, "dry-run") ? PH_OK : ph_migration_admit_server(store->db, op->err);
 }
 
 /* ---- Accounts ---- */
-
-static int add_domain(struct ph_operation *op, const struct ph_migration_store *store)
-{
-    (void)store;
-    struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_bytes name = {0};
-    PH_TRY(ph_op_text(op, "name", &name));
-    if (ph_domain_tenure_start_us(accounts, name) != 0) {
-        return PH_OK;
-    }
-    const int result = ph_domain_check(accounts, name, op->err);
-    return result == PH_ENOTFOUND ? ph_domain_add(accounts, name, op->err) : result;
-}
 
 /* Sets the result's "user" and "key" if PERSON has an account here. */
 static int offer(struct ph_operation *op, const struct ph_person *person, struct ph_person_match *out_match)
@@ -126,7 +108,6 @@ static int refuse_namesake(struct ph_operation *op, struct ph_person_match *matc
         json_object_del(op->result, "user");
         json_object_del(op->result, "key");
         match->user = PH_NO_ID;
-        match->is_taken = true;
     }
     return PH_OK;
 }
@@ -143,8 +124,8 @@ static int find_account(struct ph_operation *op, const struct ph_migration_store
     PH_TRY(refuse_namesake(op, &match));
     PH_TRY(offer_chosen(op, person.id.text));
     if (json_object_get(op->result, "user") == NULL) {
-        json_object_update_new(op->result, json_pack("{s:b, s:b, s:b}", "taken", match.is_taken, "ended",
-                                                     match.is_ended, "removed", match.is_removed));
+        json_object_update_new(op->result,
+                               json_pack("{s:b, s:b}", "ended", match.is_ended, "removed", match.is_removed));
     }
     return PH_OK;
 }
@@ -164,100 +145,42 @@ static int find_holder(struct ph_operation *op, const struct ph_migration_store 
     return PH_OK;
 }
 
-/* ---- Mail ---- */
-
-/* Writes the ids of the messages in MAILBOX: the first id of one that was restored or recovered. */
-static int write_first_ids(struct ph_operation *op, const struct ph_mailbox *mailbox)
-{
-    PH_LOCAL_HEAP struct ph_pop3_entry *entries = NULL;
-    PH_LOCAL(ph_pop3_uidls_free) struct ph_pop3_uidls uidls = {0};
-    PH_LOCAL_BUF(ids, SIZE_MAX);
-    size_t count = 0;
-    PH_TRY(ph_listing_read(op->admin->mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, &uidls, NULL,
-                           op->err));
-    for (size_t i = 0; i < count; i++) {
-        struct ph_uuid id;
-        ph_buf_append(&ids, ph_baseline_first_id(&uidls, i, &id) ? &id : &entries[i].message_id, sizeof id);
-    }
-    return write_content(op, ph_buf_view(&ids));
-}
-
-static int note_mailbox(const struct ph_mailbox *mailbox, void *ctx)
-{
-    struct ph_operation *op = ctx;
-    const struct ph_access access = ph_op_access(op);
-    struct ph_acl_entry *entries = NULL;
-    size_t count = 0;
-    char id[PH_UUID_TEXT_LEN + 1];
-    ph_uuid_format(&mailbox->id, id);
-    json_object_set_new(op->result, id, ph_op_string(mailbox->name));
-    json_object_set_new(json_object_get(op->result, "uid_validities"), id,
-                        json_integer(mailbox->uid_validity));
-    PH_TRY(write_first_ids(op, mailbox));
-    const int result = ph_acl_get(op->admin->mailboxes, &access, mailbox->user, mailbox->name, &op->arena,
-                                  &entries, &count, op->err);
-    if (result == PH_OK && count > 1) {
-        json_object_set_new_nocheck(json_object_get(op->result, "shared"),
-                                    ph_arena_strdup(&op->arena, mailbox->name),
-                                    json_sprintf("%s %u", id, (unsigned)mailbox->uid_validity));
-    }
-    return result == PH_ENOTFOUND ? PH_OK : result;
-}
-
-static int list_mailboxes(struct ph_operation *op, const struct ph_migration_store *store)
-{
-    const struct ph_access access = ph_op_access(op);
-    struct ph_id user = {0};
-    const int result = ph_op_user(op, &user);
-    json_object_set_new(op->result, "shared", json_object());
-    json_object_set_new(op->result, "uid_validities", json_object());
-    return result == PH_OK ? ph_mailbox_list(store->mailboxes, &access, user, note_mailbox, op, op->err)
-                           : result;
-}
-
-/* A conflict means that the mailbox is gone, or has the entry already. */
-static int deny(struct ph_operation *op, const struct ph_migration_store *store)
-{
-    struct ph_acl_row row = {0};
-    struct ph_bytes key = {0};
-    struct ph_uuid mailbox;
-    struct ph_plan plan;
-    PH_TRY(ph_op_id(op, json_object_get(op->request->arguments, "id"), &mailbox));
-    PH_TRY(ph_op_text(op, "key", &key));
-    PH_TRY(ph_op_text(op, "rights", &row.rights));
-    row.identifier = ph_bytes_str(ph_arena_printf(&op->arena, "-%s", ph_arena_strdup(&op->arena, key)));
-    ph_plan_init(&plan, &op->arena);
-    ph_store_acl_put(&plan, &mailbox, &row, (struct ph_bytes){0});
-    const int result = ph_db_apply(store->db, &plan, op->err);
-    return result == PH_ECONFLICT ? PH_OK : result;
-}
-
-static int read_table(struct ph_operation *op, const struct ph_migration_store *store)
+static int list_rows(struct ph_operation *op, const struct ph_migration_store *store)
 {
     PH_LOCAL(ph_buf_wipe) struct ph_buf rows = PH_BUF(SIZE_MAX);
-    struct ph_bytes table = {0};
-    PH_TRY(ph_op_text(op, "table", &table));
-    PH_TRY(ph_baseline_read_table(store, table, &rows, op->err));
+    PH_TRY(ph_baseline_list_rows(store, true, &rows, op->err));
     return write_content(op, ph_buf_view(&rows));
 }
 
-static int list_access(struct ph_operation *op, const struct ph_migration_store *store)
+static int write_rows(struct ph_operation *op, const struct ph_migration_store *store)
 {
     (void)store;
-    PH_LOCAL_BUF(rows, SIZE_MAX);
-    PH_TRY(ph_lost_access_rows(op->admin, &rows, op->err));
-    return write_content(op, ph_buf_view(&rows));
+    struct ph_bytes rows = {0};
+    PH_TRY(read_content(op, &rows));
+    return ph_settings_write(op->admin, rows, op->result, op->err);
 }
+
+/* ---- The queue ---- */
 
 static int list_queued(struct ph_operation *op, const struct ph_migration_store *store)
 {
-    struct ph_queued_ids ids = {0};
-    int result = ph_queued_ids(store->queue, false, &ids, op->err);
-    if (result == PH_OK) {
-        result = write_content(op, ph_bytes_of(ids.list.items, ids.list.count * sizeof(struct ph_uuid)));
+    PH_LOCAL_BUF(states, SIZE_MAX);
+    PH_TRY(ph_queued_list(store->queue, &states, op->err));
+    return write_content(op, ph_buf_view(&states));
+}
+
+static int act(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    const json_int_t action = json_integer_value(json_object_get(op->request->arguments, "at"));
+    struct ph_bytes recipient = {0};
+    struct ph_uuid id;
+    PH_TRY(ph_queued_require(store, op->err));
+    PH_TRY(ph_op_id(op, json_object_get(op->request->arguments, "id"), &id));
+    if (action >= 0 && action < PH_QUEUE_DELETE_RECIPIENTS) {
+        return ph_queue_act(store->queue, &id, (enum ph_queue_action)action, op->err);
     }
-    ph_array_fini(&ids.list);
-    return result;
+    PH_TRY(ph_op_text(op, "key", &recipient));
+    return ph_queue_delete_recipients(store->queue, &id, recipient, op->err);
 }
 
 /* The events get new ids, so that clients see them as changes. A repeated event has no effect. */
@@ -305,10 +228,15 @@ int ph_op_mirror_recover(struct ph_operation *op)
         int (*run)(struct ph_operation *op, const struct ph_migration_store *store);
         bool writes;
     } steps[] = {
-        {"begin", begin},          {"mailboxes", list_mailboxes}, {"table", read_table},
-        {"queued", list_queued},   {"queue", add_queued, true},   {"note", note_keys, true},
-        {"account", find_account}, {"holder", find_holder},       {"domain", add_domain, true},
-        {"deny", deny, true},      {"access", list_access},
+        {"begin", begin},
+        {"account", find_account},
+        {"holder", find_holder},
+        {"rows", list_rows},
+        {"write", write_rows, true},
+        {"queued", list_queued},
+        {"queue", add_queued, true},
+        {"act", act, true},
+        {"note", note_keys, true},
     };
     const struct ph_migration_store store = ph_admin_migration_store(op->admin, &op->arena);
     struct ph_bytes name = {0};
