@@ -25,7 +25,7 @@
 #include "store/account/submission.h"
 #include "store/mailbox/subscription.h"
 
-/* ---- Mailboxes; `restore --user` copies their messages with admin/account/account_restore.h ---- */
+/* ---- Mailboxes; `restore --user` copies their messages with admin/recovery/merge.h ---- */
 
 static int remove_mailboxes(struct ph_kind_run *run)
 {
