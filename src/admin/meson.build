@@ -10,8 +10,6 @@ sources = files(
   'account/account_kinds_login.c',
   'account/account_kinds_mail.c',
   'account/account_kinds_rules.c',
-  'account/account_login.c',
-  'account/account_restore.c',
   'account/salvage.c',
   'account/domain_move.c',
   'account/forward_author.c',

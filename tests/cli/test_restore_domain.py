@@ -313,7 +313,7 @@ def test_a_time_chooses_the_generation_and_bad_input_is_named(site):
     between = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
     assert site.receive(ANN, "second") == 250
     site.run("backup", backup, "--keep", "3")
-    site.run("user", "remove", ANN)
+    site.run(*REMOVE.split())
     assert restore(site, "--at", between)["generation"] == first and site.inbox(ANN) == ["first"]
     assert site.json("restore", backup, "--user", ANN, "--at", between)["generation"] == first
     for code, words in [(67, ["--domain", OTHER]), (64, ["--domain", DOMAIN, "--user", ANN]), (64, ["--domain", DOMAIN, "--into", BOB]),
@@ -352,11 +352,11 @@ def test_a_setting_that_is_refused_is_not_reported_as_restored(site):
     site.add(ANN)
     site.server.alias_add(ANN, STRANGER, "forward")
     site.run("backup", site.backups / "domain")
+    site.run(*REMOVE.split())
     site.server.stop()
-    rows(site.server, "DELETE FROM rrt")
     rows(site.server, "CREATE TRIGGER refuse BEFORE INSERT ON rrt BEGIN SELECT RAISE(ABORT, 'no more mappings'); END")
     result = restore(site, code=65)
-    assert result["settings"] == [] and len(result["problems"]) == 1
+    assert [one["text"] for one in result["settings"]] == ["domain"] and len(result["problems"]) == 1
 
 
 def test_nothing_of_another_domain_comes_back(site):

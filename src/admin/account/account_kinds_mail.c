@@ -176,7 +176,7 @@ static int remove_quota(struct ph_kind_run *run)
     return restore_quota(run, NULL);
 }
 
-/* ---- Automatic replies and filters; `restore --user` copies scripts with admin/account/script_import.h ---- */
+/* ---- Automatic replies and filters ---- */
 
 static int list_vacation(struct ph_kind_run *run)
 {

@@ -18,9 +18,8 @@ static int store(void *ctx, const char *name, struct ph_bytes text, bool is_acti
     const struct ph_script_import *import = ctx;
     const struct ph_account_import *account = import->account;
     json_t *arguments =
-        json_pack("{s:s, s:s, s:b, s:b, s:b, s:b, s:s*}", "user", account->user, "name", name, "activate",
-                  is_active, "replace", import->replaces, "dry-run", account->is_dry, "restores",
-                  account->restores, "references", import->references);
+        json_pack("{s:s, s:s, s:b, s:b, s:b}", "user", account->user, "name", name, "activate", is_active,
+                  "replace", import->replaces, "dry-run", account->is_dry);
     if (arguments == NULL) {
         report(ctx, name, "not imported: its name is not UTF-8");
         return PH_OK;

@@ -14,8 +14,6 @@ struct ph_script_import {
     json_t *scripts;
     void (*problem)(void *ctx, const char *where, const char *text);
     void *ctx;
-    const char *
-        references; /* of the next script (delivery/filing/script_ids.h); NULL: it means the present holders */
 };
 
 /* IMPORT is borrowed for as long as the receiver is used. */

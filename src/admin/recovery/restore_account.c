@@ -4,9 +4,10 @@
 
 #include "account/address.h"
 #include "admin/account/account_data.h"
-#include "admin/account/account_login.h"
+#include "admin/account/user_record.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/restore-private.h"
+#include "auth/credential/valid_after.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_import.h"
 #include "base/thread.h"
@@ -192,23 +193,28 @@ static int add_login(struct run *run)
     const bool keeps_id =
         !a->is_copy &&
         (is_same || (ph_json_flag(run->found, "is_current") && !ph_json_flag(run->found, "is_user")));
-    const struct ph_login_copy copy = {
-        .user = a->user, .is_dry = r->options->is_dry, .live = r->options->live};
+    PH_LOCAL(ph_buf_wipe) struct ph_buf record = PH_BUF(PH_USER_RECORD_MAX);
     struct ph_user_row row = {0};
     json_auto_t *settings = json_deep_copy(a->settings);
-    json_auto_t *answer = NULL;
+    json_t *answer = NULL;
     a->last = json_object_get(run->found, a->is_copy ? "state" : "last");
     a->last = a->is_copy || (uint64_t)ph_json_number(a->last, "time") > r->options->as_of_us ? a->last : NULL;
     PH_TRY(ph_store_user_get(r->backup->db, a->id, &r->arena, &row, r->err));
     PH_TRY(drop_removed_rules(run, settings));
     PH_TRY(a->last != NULL ? keep_revocations(run, keeps_id, &row, settings) : PH_OK);
-    PH_TRY(ph_account_copy_login(&copy, r->backup, &row, keeps_id ? ph_json_text(run->found, "key") : "",
-                                 settings, &answer, r->err));
+    ph_user_record_put(&row, &record);
+    json_t *arguments =
+        json_pack("{s:s, s:b, s:s, s:O, s:O, s:b}", "user", a->user, "dry_run", r->options->is_dry, "key",
+                  keeps_id ? ph_json_text(run->found, "key") : "", "settings", settings, "epoch",
+                  json_object_get(json_object_get(run->found, "backup"), "epoch"), "is_held",
+                  ph_valid_after_holds(r->backup->accounts, &row));
+    PH_TRY(
+        ph_restore_ask_store(r, &r->options->live, "import user", arguments, ph_buf_view(&record), &answer));
     if (ph_json_flag(answer, "exists")) {
         return ph_fail(r->err, PH_EBUSY, "another command has added %.120s meanwhile: try again", a->user);
     }
     ph_restore_report(r, PH_RESTORE_PROGRESS, a->user,
-                      ph_restore_text(r, "the user %s added with %s", copy.is_dry ? "would be" : "was",
+                      ph_restore_text(r, "the user %s added with %s", r->options->is_dry ? "would be" : "was",
                                       ph_person_entry(&row).len > 0 ? "its directory entry"
                                       : ph_bytes_starts(row.password, PH_BYTES(PH_FOREIGN_HASH_NONE))
                                           ? "no password"
