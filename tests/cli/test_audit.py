@@ -23,7 +23,7 @@ UNRECORDED = {
     "history", "import lease", "import look", "index status", "lockout list", "mailbox list", "mailbox rights", "mailbox status", "metrics",
     "queue lanes", "queue list", "quota limits", "quota list", "quota show", "sieve list", "status", "task await",
     "task list", "task show", "token list", "user list", "user logins", "user show", "user verify", "vacation show",
-    "key list", "apply plan", "route check", "trace", "trace events", "trace matches", "import inventory",
+    "key list", "apply plan", "removals check", "route check", "trace", "trace events", "trace matches", "import inventory",
 }  # fmt: skip
 READS = {"account export", "backup", "deleted list", "export mailboxes", "export messages", "message list", "message show",
          "import read", "message decrypt", "search", "search account", "search export", "search show",

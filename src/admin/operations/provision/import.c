@@ -42,7 +42,7 @@ static int run_step(struct ph_operation *op, const json_t *step, struct ph_error
 int ph_import_apply(struct ph_operation *op, const json_t *root, struct ph_import_line *lines)
 {
     json_auto_t *items = json_array();
-    PH_TRY(ph_provision_make_plan(op, root, true, items));
+    PH_TRY(ph_provision_make_plan(op, root, true, false, items));
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *item = json_array_get(items, i);
         struct ph_import_line *line = &lines[ph_json_number(item, "line")];

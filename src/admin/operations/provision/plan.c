@@ -220,10 +220,10 @@ static void plan_sections(struct ph_provision_plan *plan, const json_t *root)
     }
 }
 
-int ph_provision_make_plan(struct ph_operation *op, const json_t *root, bool is_import, json_t *out)
+int ph_provision_make_plan(struct ph_operation *op, const json_t *root, bool is_import, bool prunes,
+                           json_t *out)
 {
-    struct ph_provision_plan plan = {op, ph_op_flag(op, "prune"), ph_op_flag(op, "update"), is_import,
-                                     .notes = json_array()};
+    struct ph_provision_plan plan = {op, prunes, ph_op_flag(op, "update"), is_import, .notes = json_array()};
     json_t **const objects[] = {&plan.stored_domains,
                                 &plan.stored_mappings[PH_MAPPING_ALIAS],
                                 &plan.stored_mappings[PH_MAPPING_GROUP],
@@ -275,7 +275,7 @@ int ph_op_apply_plan(struct ph_operation *op)
     json_auto_t *items = json_array();
     json_object_set_new(op->result, "unlisted_users", json_array());
     PH_TRY(read_tree(op, &root));
-    PH_TRY(ph_provision_make_plan(op, root, false, items));
+    PH_TRY(ph_provision_make_plan(op, root, false, ph_op_flag(op, "prune"), items));
     for (size_t i = 0; i < json_array_size(items); i++) {
         PH_TRY(ph_op_item(op, json_incref(json_array_get(items, i))));
     }

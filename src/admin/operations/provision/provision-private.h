@@ -160,7 +160,7 @@ struct ph_provision_plan {
 };
 
 /* Appends the items of provision.h to the array OUT. In an import, "kept" names a setting that differs from the line. */
-int ph_provision_make_plan(struct ph_operation *op, const json_t *root, bool is_import,
+int ph_provision_make_plan(struct ph_operation *op, const json_t *root, bool is_import, bool prunes,
                            json_t *out) PH_MUST_USE;
 
 /* NODE gives the line, and may be NULL. */

@@ -3,7 +3,6 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
-#include "account/mapping/james_mappings.h"
 #include "admin/account/withdrawn.h"
 #include "admin/operations/provision/provision-private.h"
 #include "auth/credential/valid_after.h"
@@ -222,22 +221,6 @@ static bool is_of_renamed_user(struct ph_provision_plan *plan, const struct ph_o
            is_granted(plan, offer->kind, present);
 }
 
-/* A line may have been written for an earlier holder of an address. */
-static void warn_of_next_holder(struct ph_provision_plan *plan, const struct ph_provision_grant *grant,
-                                const char *name)
-{
-    struct ph_operation *op = plan->op;
-    const struct ph_id id = ph_provision_id(op, name);
-    const bool has_returned =
-        !ph_accounts_is_shared_with_james(op->admin->accounts) && ph_bytes_eq(id.text, ph_bytes_str(name));
-    if (ph_name_held_since_us(op->admin->accounts, ph_bytes_str(name)) > 0 && !has_returned &&
-        ph_user_check(op->admin->accounts, id, NULL) == PH_OK) {
-        ph_provision_warn(plan, grant->node,
-                          "%s applies to the present %s, but another account had that address before",
-                          grant->what, name);
-    }
-}
-
 bool ph_provision_skips_grant(struct ph_provision_plan *plan, const struct ph_provision_grant *grant)
 {
     const struct ph_offer *offer = &grant->offer;
@@ -256,11 +239,6 @@ bool ph_provision_skips_grant(struct ph_provision_plan *plan, const struct ph_pr
     }
     if (objection.reason == NULL && !offer->is_stored && is_of_renamed_user(plan, offer)) {
         objection.reason = "it belongs to a renamed user who had the address";
-    }
-    for (unsigned part = PH_RULE_KEY;
-         objection.reason == NULL && !offer->is_stored && part < PH_RULE_PARTS && offer->names[part] != NULL;
-         part++) {
-        warn_of_next_holder(plan, grant, offer->names[part]);
     }
     return skip(plan, grant->node, grant->what, objection);
 }
