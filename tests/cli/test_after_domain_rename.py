@@ -107,6 +107,20 @@ def test_the_backup_and_the_restore_of_a_renamed_domain_say_what_to_do(site):
     assert b"renamed" not in site.server.cli("restore", one, "--domain", OLD).stderr
     site.run(*backup)
     site.run("domain", "rename", OLD, NEW)
+    assert site.receive(f"info@{NEW}") == site.receive(f"info@{OLD}") == 550
+
+
+def test_a_renamed_domain_that_was_removed_returns_with_its_aliases(site):
+    [ann] = customer(site, OLD, "ann")
+    run_all(site, f"""
+        alias add info@{OLD} {ann}
+        backup {site.backups}/all
+        domain rename {OLD} {NEW}
+        domain remove {OLD} --yes
+        domain remove {NEW} --with-users --yes
+        domain add {NEW}
+        restore {site.backups}/all --domain {OLD}
+    """)
     assert site.receive(f"info@{NEW}", "back") == 250 and site.inbox(f"ann@{NEW}") == ["back"]
 
 

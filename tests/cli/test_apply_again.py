@@ -326,7 +326,8 @@ def test_passwords_are_read_as_by_user_import(site):
 
 def test_a_restored_forward_is_still_the_users_own(site):
     Page(site.server).sign_in(AL).call("PUT", "forwarding", {"targets": [AMY], "keep_copy": False})
-    run_all(site, f"backup {site.backups}/all\nuser remove {AL} --yes\nrestore {site.backups}/all --domain acme.test")
+    run_all(site, f"backup {site.backups}/all\ndomain remove acme.test --with-users --yes")
+    site.run("restore", site.backups / "all", "--domain", "acme.test")
     assert site.json("user", "show", AL)["forwards"] == [AMY] and site.json("dump")["forwards"] == {}
 
 

@@ -158,7 +158,9 @@ def test_a_restore_warns_of_rules_that_delete(site):
     import_old(site, ANN, "INBOX")
     site.run("retention", "set", DOMAIN, "30")
     site.run("backup", backup)
-    site.run("retention", "remove", DOMAIN)
+    site.run("domain", "remove", DOMAIN, "--with-users", "--yes")
+    site.server.domain_add(DOMAIN)
+    site.run("restore", backup, "--user", ANN)
     for words in (["--dry-run"], []):
         text = warnings(site, "restore", backup, "--domain", DOMAIN, *words)
         assert f"warning: retention {DOMAIN} * 30: " in text and "Later runs delete 1 old message" in text

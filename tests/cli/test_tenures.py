@@ -285,12 +285,15 @@ def test_a_restore_does_not_link_two_customers_again(site, restore):
     if is_site:
         site.server.stop()
     result = site.server.cli("restore", site.backups / "all", *restore.split(), check=False)
-    assert result.returncode == (0 if "--force" in restore else 65)
+    assert result.returncode == 0
     if is_site:
         site.server.start()
     assert site.receive(SAM, "private") == 250 and site.receive("info@shop.test") == 550
     assert site.inbox(SAM) == ["private"] and site.inbox(AL) == site.inbox(AMY) == []
-    assert site.receive("gone@shop.test") == (250 if restore == "--domain shop.test --force" else 550)
+    assert site.receive("gone@shop.test") == 550
+    assert "--force" in site.refusal("restore", site.backups / "all", "--user", "gone@shop.test")
+    site.run("restore", site.backups / "all", "--user", "gone@shop.test", "--force")
+    assert site.receive("gone@shop.test") == 250
 
 
 def test_a_restore_does_not_forward_the_mail_of_a_renamed_user_to_the_next_customer(site):
@@ -323,6 +326,21 @@ def test_a_restore_does_not_link_a_renamed_domain_to_the_customer_that_it_has_le
     run_all(site, f"alias add {SAM} {AL} --type forward\nbackup {site.backups}/all\n{changes}")
     site.run("restore", site.backups / "all", "--domain", "shop.test")
     assert "forward" not in site.run("alias", "list")
+
+
+def test_a_restore_follows_a_domain_that_has_left_through_two_renames(site):
+    site.put_script(SAM, f'redirect "{AL}";')
+    run_all(site, f"""
+        backup {site.backups}/all
+        domain remove shop.test --with-users --yes
+        domain rename acme.test mid.test
+        domain set mid.test --customer bank --force --same-owner
+        domain rename mid.test new.test
+        domain rename new.test last.test
+    """)
+    skipped = site.json("restore", site.backups / "all", "--domain", "shop.test")["skipped"]
+    assert any("shop.test and last.test have different customers" in (one["reason"] or "") for one in skipped)
+    assert site.receive(SAM, "private") == 250 and site.inbox("al@last.test") == []
 
 
 def test_a_restored_script_does_not_reach_a_domain_that_has_left(site):

@@ -73,12 +73,20 @@ class Account:
     lockdowns: int = 0
     needs_password: bool = False  # since a lockdown
     factor: Factor | None = None
+    removal: "Removal | None" = None  # the last one
 
     def accepts(self, secret):
         return secret == self.password or self.secrets.get(secret, False) is not False
 
     def acting(self, kind):
         return [one for one in self.marks if one.kind == kind and not one.ended and not one.held_by]
+
+
+@dataclasses.dataclass
+class Removal:
+    time: int
+    state: str  # of the account before it
+    causes: set  # as of an Edge
 
 
 @dataclasses.dataclass(eq=False)
@@ -114,6 +122,8 @@ class Edge:
     since: int = 0
     account: int | None = None  # the one that a redirect was stored for
     held_by: dict = dataclasses.field(default_factory=dict)  # the ids of the accounts that need a review first, each with the reason
+    causes: set = dataclasses.field(default_factory=set)  # the account id and the domain with whose removal it has ended
+    birth: int = 0  # the same in a backup
 
 
 @dataclasses.dataclass(eq=False)
@@ -134,8 +144,10 @@ class Model:
         self.accounts, self.edges, self.tokens, self.links = [], [], {}, []
         self.removed = set()  # names of users and domains
         self.left = set()  # (domain, customer)
-        self.locked_out = []  # the accounts whose password a handover has just ended
+        self.locked_out = []  # the accounts whose password a handover or a restore has just ended
         self.named_customers = {"acme", "bank"}  # the others are implied by a rename
+        self.causes = set()  # what the present step removes
+        self.suspended_removals = {}  # by domain, when it was last removed while it was suspended
         self.renames = []  # (old domain, new domain, tenure), oldest first
 
     def tick(self):
@@ -312,7 +324,7 @@ class Model:
 
     def end(self, edges, reason):
         for edge in edges:
-            edge.ended = reason
+            edge.ended, edge.causes = reason, set(self.causes)
 
     def doubt(self, things):
         for one in things:
@@ -340,6 +352,7 @@ class Model:
             for mark in account.acting("support_grants"):
                 mark.is_sure &= bool(self.covered(mark.party.rights) & {ALL, domain_of(account.name)})
                 self.end([] if mark.party.rights else [mark], "command")
+        self.causes = set()
 
     def doubt_marks(self):
         self.doubt([one for one in self.marks() if one.kind != "holds"])
@@ -349,7 +362,7 @@ class Model:
             self.end(self.find(kind, source=source), "replacement")
         self.edges = [one for one in self.edges if (one.kind, one.source, one.target) != (kind, source, target)]
         account = getattr(self.user(target), "id", None)
-        self.edges.append(Edge(kind, source, target, author, is_sure, since=self.tick(), account=account))
+        self.edges.append(Edge(kind, source, target, author, is_sure, since=self.tick(), account=account, birth=self.clock))
         if kind in MAPPINGS:
             self.domains[domain_of(source)].had_addresses = True
             for one in self.accounts:  # only the alias that the rename made must be a login name
@@ -414,6 +427,9 @@ class Model:
             self.end(swept if self.has_sweep else [], reason)
             self.user_suspend(account)
             return
+        if reason == "removal":
+            self.causes = {account.id} | {one for one in self.causes if isinstance(one, str)}
+            account.removal = Removal(self.tick(), account.state, self.causes)
         self.end_credentials(account, reason)
         self.end(swept, reason)
         leading = [one for one in self.find() if self.resolves_to(one.target, account) and (one.kind, reason) != ("alias", "leave")]
@@ -473,6 +489,8 @@ class Model:
         self.doubt([one for one in self.find() if domain_of(one.target) == name])
 
     def domain_remove(self, name):
+        self.causes = {name}
+        self.suspended_removals |= {name: self.tick()} if self.is_suspended(name) else {}
         self.end([one for one in self.find() if domain_of(one.source) == name], "removal")
         for account in self.users(name):
             self.shut_out(account, "removal")
@@ -578,8 +596,34 @@ class Model:
         """Returns who holds a THING that a restore adds. It and its ACCOUNTS are those of the backup."""
         return thing.held_by | {one.id: "lockdown" for one in accounts if one and self.by_id(one).lockdowns > one.lockdowns}
 
+    def returns_with(self, causes, named):
+        """Tells whether what has ended with CAUSES comes back when a restore names this account id or domain."""
+        names = {named}
+        for old, new, _ in self.renames:
+            names |= {old, new} if names & {old, new} else set()
+        return bool(names & causes)
+
+    def source_of(self, backup, address, is_typed):
+        """Returns the account of BACKUP that a restore means by ADDRESS. One that IS_TYPED means its last holder, if BACKUP has that one."""
+        holders = [one for one in self.accounts if one.name == address and one.state == "removed" and is_typed]
+        last = max(holders, key=lambda one: one.removal.time, default=None)
+        return next((one for one in backup.users() if last and one.id == last.id), None) or backup.user(address)
+
+    def is_revoked(self, edge, source, target, named):
+        """Tells whether EDGE of a backup has been removed since, other than with the account id or the domain that the restore has NAMED."""
+        same = [one for one in self.edges if one.kind == edge.kind and (one.birth == edge.birth or (one.source, one.target) == (source, target))]
+        return bool(same) and all(one.ended and (one.is_sure or one.ended == "command") and not self.returns_with(one.causes, named)
+                                  and (one.ended != "replacement" or one.kind in (*RULES, "redirect")) for one in same)
+
     def restore_account(self, earlier, name):
+        """The password of the backup opens the account only if it did so until the removal, without any new restriction."""
         account = self.by_id(earlier)
+        state = account.removal.state
+        is_restricted = (state not in ("active", earlier.state) and earlier.state != "closed") or any(
+            now and not then for now, then in ((account.factor, earlier.factor), (account.acting("login_limits"), earlier.acting("login_limits"))))
+        if account.lockdowns == earlier.lockdowns and (is_restricted or account.password != earlier.password):
+            self.locked_out.append(account)
+        self.end(account.acting("login_limits"), "removal")
         if account.password != earlier.password:
             self.user_passwd(account, earlier.password)
         account.secrets.pop(account.password, None)
@@ -587,16 +631,17 @@ class Model:
         account.needs_password = earlier.needs_password or account.lockdowns > earlier.lockdowns
         account.name, account.state, account.factor = name, earlier.state, earlier.factor and earlier.factor.lost()
         for mark, then in zip(account.marks, earlier.marks, strict=False):
-            if mark.kind in HELD:
-                mark.ended, mark.held_by = then.ended, self.held_since(then, [earlier])
-        if account.needs_password:
+            if mark.kind in (*HELD, "login_limits"):
+                mark.ended, mark.held_by = then.ended, self.held_since(then, [earlier]) if mark.kind in HELD else {}
+        account.state = "closed" if state == "closed" else account.state
+        if account.needs_password or is_restricted:
             self.user_suspend(account)
         for edge in self.find("redirect"):
             edge.target = name if edge.account == account.id else edge.target
         self.domains[domain_of(name)].had_addresses = True
         self.removed.discard(name)
 
-    def restore_edges(self, backup, edges, was_missing, is_allowed):
+    def restore_edges(self, backup, edges, named, was_missing, is_allowed):
         """Records that a restore may have brought back these EDGES of BACKUP."""
         def present(name):
             return self.by_id(backup.user(name)).name if backup.user(name) else name
@@ -606,11 +651,13 @@ class Model:
             for target in sorted({present(edge.target), edge.target} if edge.kind == "redirect" else {present(edge.target)}):
                 if edge.kind == "deputy" or not self.peers(source) or self.find(edge.kind, source=source, target=target):
                     continue
+                if self.is_revoked(edge, source, target, named):
+                    continue
                 is_parted = backup.is_inside(edge.source, edge.target) and self.peers(target) and not self.is_inside(source, target)
                 if is_allowed and (was_missing or not is_parted):
                     holders = {"send-as": [edge.source, edge.target], **dict.fromkeys(("forward", "redirect", "share"), [edge.source])}
                     self.edges.append(Edge(edge.kind, source, target, edge.author, is_sure=False, is_in_restore=True, since=self.tick(),
-                                           held_by=self.held_since(edge, map(backup.user, holders.get(edge.kind, [])))))
+                                           birth=edge.birth, held_by=self.held_since(edge, map(backup.user, holders.get(edge.kind, [])))))
                     self.domains[domain_of(source)].had_addresses |= edge.kind in MAPPINGS
                 else:
                     self.edges.append(Edge(edge.kind, source, target, is_sure=False, ended="customer", is_in_restore=True))

@@ -391,7 +391,7 @@ class Steps(RecordSteps):
         while self.model.locked_out:
             account = self.model.locked_out.pop()
             is_accepted = self.site.login(account.name, account.password) == OK
-            self.site.compare("login", f"the login of {account.name} after a handover", is_accepted, False, False)
+            self.site.compare("login", f"the login of {account.name} after a handover or a restore", is_accepted, False, False)
             self.passwd(account)
 
     def domain_rename(self):
@@ -493,22 +493,31 @@ class Steps(RecordSteps):
         model.doubt_marks()
         if was_missing := answer.get("domain_was_missing"):
             model.domain_add(domain)
-            model.domains[domain].birth, model.domains[domain].is_suspended = backup.domains[domain].birth, backup.is_suspended(domain)
+            model.domains[domain].birth = backup.domains[domain].birth
+            model.domains[domain].is_suspended = backup.is_suspended(domain) or model.suspended_removals.get(domain, 0) > backup.clock
+        named = model.source_of(backup, user, is_typed=True) if user else None
         for name in [one["user"] for one in answer.get("users", [answer]) if one.get("user_was_missing")]:
             if not is_allowed:
                 self.report("restore", name, f"{name} is restored into a domain that has changed hands")
-            model.restore_account(backup.user(name) or next(one for one in backup.users() if model.by_id(one).name == name), name)
-        edges = [one for one in backup.find() if (one.source == user and one.kind in ("redirect", *RULES) if user else
+            earlier = named or backup.user(f"{name.partition('@')[0]}@{domain}")  # its domain may have another name now
+            if not user and not model.returns_with(model.by_id(earlier).removal.causes, domain):
+                self.report("restore", name, f"{name} was removed by itself, and is restored with the domain")
+            model.restore_account(earlier, name)
+        edges = [one for one in backup.find() if (one.source == named.name and one.kind in ("redirect", *RULES) if user else
                                                   domain in (domain_of(one.source), one.kind == "send-as" and domain_of(one.target)))]
-        model.restore_edges(backup, edges, was_missing, is_allowed)
+        model.restore_edges(backup, edges, named.id if user else domain, was_missing, is_allowed)
 
     def restore_site(self):
-        """Ends a run on SQLite."""
+        """Ends a run on SQLite. The store stays as it is; an earlier release keeps only the revocations, and only on request."""
         path, _ = self.pick(self.backups)
         self.site.server.stop()
-        is_restored = self.cli(f"restore {path} --force --keep-revocations")
+        is_restored = self.cli(f"restore {path} --force" + " --keep-revocations" * (not self.is_present))
         self.site.server.address.cache_clear()
         self.site.server.start()
+        self.site.host = Client(self.site.server, self.site.host.token)
+        if self.is_present:
+            self.site.compare("restore", self.log[-1], is_restored, True, True)
+            self.site.probe()
         if is_restored:
             self.site.probe_revoked()
 
