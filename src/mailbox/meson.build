@@ -155,6 +155,7 @@ sources = files(
   'notify/recheck.c',
   'notify/udp.c',
   'tree/adopt.c',
+  'tree/adopt_skip.c',
   'tree/catalog.c',
   'tree/catalog_closing.c',
   'tree/catalog_entries.c',

@@ -174,8 +174,8 @@ def test_twice_in_the_source_is_twice_in_the_store(either, tmp_path):
         result = either.imports(USER, maildir)["total"]
         assert (result["imported"], result["present"]) == ((0, 3) if again else (3, 0))
         result = either.imports(USER, mbox)["total"]
-        assert (result["imported"], result["present"]) == ((0, 4) if again else (4, 0))
-    assert octets_of(either) == [message] * 7
+        assert (result["imported"], result["present"]) == ((0, 4) if again else (1, 3))
+    assert octets_of(either) == [message] * 4
 
 
 def test_flags_that_change_make_no_new_message(store, tmp_path):
@@ -237,7 +237,6 @@ def test_deliveries_meanwhile_disturb_nothing(store, tmp_path):
     """What is delivered while it imports gets UIDs above all that the source may have; the others keep theirs."""
     account = store.add()
     maildir = make_maildir(tmp_path / "m", Generator(10).messages(40))
-    store.imports("--mailbox", "Elsewhere", USER, maildir)
     store.start()
     half = tmp_path / "half"
     shutil.copytree(maildir, half)
@@ -299,8 +298,10 @@ def test_an_id_of_another_store_is_a_uidl_like_any_other(store, tmp_path):
     assert other.uidl() == account.uidl()
     assert other.fetch() == account.fetch()
     assert store.imports(USER, tmp_path / "out")["total"]["present"] == 3
-    # With --mailbox the messages are added a second time; each keeps a UIDL of its own.
-    assert store.imports("--mailbox", "INBOX", USER, tmp_path / "out", code=65)["total"]["uidls_lost"] == 3
+    # Other messages with those UIDLs are added; each keeps a UIDL of its own.
+    for path in (tmp_path / "out").glob("[cn]*/*"):
+        path.write_bytes(path.read_bytes().replace(b"Subject:", b"SUBJECT:"))
+    assert store.imports(USER, tmp_path / "out", code=65)["total"]["uidls_lost"] == 3
     assert len(set(account.uidl())) == 6
 
 

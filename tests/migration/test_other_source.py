@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The same mail arrives from a second source: a Dovecot's Maildir after its IMAP, a copy of a file, or another conversion by readpst."""
 
+import contextlib
 import os
 import random
 import shutil
+import sqlite3
 
 import pytest
 
@@ -73,35 +75,51 @@ def test_a_switch_does_not_bring_back_mail_that_was_moved_here(shadow):
     with shadow.here() as here:
         here.add("Kept", 0)
         here.move("INBOX", "1", "Kept")
+        here.expunge("INBOX", "1")
     before = shadow.state()
+    for _ in range(2):
+        switch(shadow)
+        for words in ([], ["--delete"]):
+            assert shadow.store.imports(*words, *shadow.source)["total"]["imported"] == 0
+            assert shadow.state() == before
+
+
+def test_a_switch_is_refused_if_deleted_mail_has_no_arrival(shadow):
+    shadow.run()
+    with shadow.here() as here:
+        here.expunge("INBOX", "1")
+    shadow.store.stop()
+    with contextlib.closing(sqlite3.connect(shadow.store.data_dir / "posthouse.db")) as database, database:
+        assert database.execute("DELETE FROM arrivals").rowcount == 3
     switch(shadow)
     for words in (["--dry-run"], [], ["--delete"]):
         code, report = shadow.store.code("import", *words, *shadow.source)
-        assert code == 65 and "moved or deleted here since (1) would come back" in report and "--delete --force" in report
-        assert shadow.state() == before
-    switch(shadow)
-    assert shadow.run()["total"]["imported"] == 0
-    switch(shadow)
-    assert shadow.run("--force")["total"]["imported"] == 1
+        assert code == 65 and "moved or deleted here since (1) may come back" in report and "--delete --force" in report
+    assert shadow.run("--force")["total"]["found"] == 3
 
 
 @both_kinds
-def test_the_advice_for_a_switch_with_delete(shadow):
-    shadow.run()
+def test_a_switch_with_delete_follows_what_happened_before_it(shadow):
     with shadow.there() as there:
-        there.expunge("INBOX", "1")
-    before = shadow.state()
-    switch(shadow)
-    code, report = shadow.store.code("import", "--delete", *shadow.source)
-    assert code == 65 and "import from the earlier source once more, then from this one with --delete --force" in report
-    assert shadow.state() == before
-    switch(shadow)
+        there.add("Work")
     shadow.run()
-    switch(shadow)
-    assert shadow.run("--force")["total"]["imported"] == 0
+    for _ in range(2):
+        with shadow.there() as there:
+            there.move("INBOX", "1", "Work")
+            there.expunge("Work", "1")
+        switch(shadow)
+        total = shadow.run()["total"]
+        assert (total["imported"], total["removed"]) == (1, 2)
+        shadow.assert_equal()
+
+
+def test_a_switch_to_an_older_copy_deletes_nothing(shadow):
+    shadow.run()
+    shadow.copy_files("", "backup")
     with shadow.there() as there:
-        there.expunge("INBOX", "1")
+        there.add("INBOX")
     shadow.run()
+    assert "older backup" in refusal(shadow.run(source=[USER, shadow.server.maildir(USER).with_name("backup")], code=65))
     shadow.assert_equal()
 
 

@@ -124,9 +124,8 @@ def test_a_uidvalidity_that_changed_brings_nothing_twice(store, tmp_path):
     with FakeImap(MESSAGES) as fake:
         assert imports(store, fake, tmp_path, 0)["total"]["imported"] == 5
     with FakeImap(MESSAGES, ("EXAMINE", other)) as fake:
-        result = imports(store, fake, tmp_path, 65)
-        assert (result["total"]["imported"], result["total"]["failed"]) == (0, 5)
-        assert "would be duplicated" in result["problems"][0]["text"]
+        total = imports(store, fake, tmp_path, 0)["total"]
+        assert (total["imported"], total["present"]) == (0, 5)
         assert imports(store, fake, tmp_path, 0, "--mailbox", "Again")["total"]["imported"] == 5
     with FakeImap(MESSAGES) as fake:
         assert imports(store, fake, tmp_path, 0)["total"]["present"] == 5

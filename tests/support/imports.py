@@ -236,6 +236,7 @@ def mbox_variants(server, directory):
         run_import(server, "--mailbox", name, user, write(directory / name, content))
     assert contents_of(server, user) == {"NoBlankLine": messages, "BareFrom": messages, "CR": messages,
                                          "ContentLength": [counted.replace(b"\n", b"\r\n"), messages[0]]}  # fmt: skip
+    user = add_user(server, "undated")
     run_import(server, user, directory / "BareFrom")
     assert internal_dates_of(server, user) == [f" {day}-Mar-2020 10:00:00 +0000" for day in (1, 2, 3)]
 

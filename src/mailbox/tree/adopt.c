@@ -4,11 +4,13 @@
 #include <stdlib.h>
 
 #include "account/account_state.h"
+#include "base/local.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
+#include "mailbox/tree/adopt_skip.h"
 #include "mailbox/tree/catalog.h"
 #include "mailbox/tree/notes.h"
 #include "mailbox/tree/spelling.h"
@@ -133,6 +135,8 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
                                         a->is_same ? a->before.uid_limit : a->wanted.uid_limit};
         struct ph_value *limit = ph_store_import_put(&plan, &a->row.id, &state);
         if (!a->is_same || a->wanted.uid_limit > a->before.uid_limit) {
+            PH_TRY(a->is_same ? ph_unissued_raise_limit(a->mailboxes->db, &a->row.id, &old_limit, err)
+                              : PH_OK);
             result = a->mailboxes->uids->reserve(a->mailboxes->uids, &plan, &a->row.id, old_limit,
                                                  a->wanted.uid_limit, limit, err);
         }

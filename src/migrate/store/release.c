@@ -11,6 +11,7 @@
 #include "base/thread.h"
 #include "db/restored.h"
 #include "mailbox/cluster/backend.h"
+#include "mailbox/tree/adopt_skip.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
 #include "migrate/store/queued.h"
@@ -65,7 +66,10 @@ static int skip_numbers(const struct ph_migration_store *store, uint64_t newest_
     const uint64_t now_s = ph_real_us(store->clock) / 1000000;
     const uint64_t newest_s = newest_us / 1000000;
     uint32_t stored = 0;
+    PH_LOCAL(ph_unissued_fini) struct ph_unissued unissued = {0};
+    PH_TRY(ph_unissued_find(store->db, &unissued, err));
     PH_TRY(ph_db_skip_numbers(store->db, newest_s == 0 || newest_s > now_s ? 0 : now_s - newest_s, err));
+    PH_TRY(ph_unissued_note(store->db, &unissued, err));
     PH_TRY(ph_store_uid_validity_get(store->db, &stored, err));
     const uint32_t lead = ph_db_traits(store->db)->is_local && !is_for_cluster ? UID_VALIDITY_LEAD_LOCAL
                                                                                : UID_VALIDITY_LEAD_CLUSTER;

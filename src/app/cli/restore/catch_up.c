@@ -152,5 +152,6 @@ int ph_catch_up_run(const struct ph_catch_up *catch_up, bool *out_is_equal, stru
         PH_TRY(describe(catch_up, err));
     }
     PH_TRY(renew_target(catch_up, err));
+    PH_TRY(ph_lineage_note_unissued(catch_up->lineage, catch_up->target, err));
     return merge_backup(catch_up, err);
 }

@@ -11,6 +11,7 @@ struct ph_catch_up {
     const struct ph_replaced_store *origin;
     const struct ph_side_store *backup; /* a temporary copy of the generation */
     struct ph_side_store *target;       /* it is opened again; in a dry run, another temporary copy */
+    const struct ph_lineage *lineage;
 };
 
 /* *OUT_IS_EQUAL is false if ORIGIN has turned out to be damaged. TARGET then has all the backup's mail, and needs a recovery. */

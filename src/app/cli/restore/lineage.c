@@ -17,6 +17,7 @@
 #include "base/local.h"
 #include "db/evidence.h"
 #include "db/restored.h"
+#include "mailbox/tree/adopt_skip.h"
 #include "migrate/store/settle.h"
 #include "migrate/store/standby.h"
 #include "store/account/user.h"
@@ -55,6 +56,27 @@ static int read_record(struct ph_db *db, struct ph_restore_record *out, struct p
         out->since_us = out->restored_us;
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+/* The newest store has the notes of the earlier ones. */
+int ph_lineage_note_unissued(const struct ph_lineage *lineage, const struct ph_side_store *restored,
+                             struct ph_error *err)
+{
+    const struct ph_replaced_store *last = lineage->stores.count == 0 ? NULL : lineage->stores.items[0];
+    if (last == NULL || lineage->end->is_dry || !lineage->is_complete || lineage->unreadable.count > 0 ||
+        !last->is_whole || last->has_gone_back) {
+        return PH_OK;
+    }
+    PH_LOCAL(ph_unissued_fini) struct ph_unissued unissued = {0};
+    /* A store that is damaged here does not stop the restore. */
+    if (ph_unissued_find(ph_channel_admin(last->store.side.channel)->db, &unissued, &(struct ph_error){0}) !=
+        PH_OK) {
+        return PH_OK;
+    }
+    ph_channel_enter(restored->channel);
+    const int result = ph_unissued_note(ph_channel_admin(restored->channel)->db, &unissued, err);
+    ph_channel_leave(restored->channel);
+    return result;
 }
 
 int ph_lineage_record(const struct ph_lineage *lineage, struct ph_db *db,

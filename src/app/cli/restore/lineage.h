@@ -51,6 +51,9 @@ void ph_lineage_fini(struct ph_lineage *lineage);
 /* Reports whether one of the directories has a store of the backup's site, or one that cannot be read. */
 bool ph_lineage_has_site(struct ph_lineage *lineage);
 
+/* Notes in RESTORED, which has just skipped its numbers, the adopted mailboxes that had issued no UID (mailbox/tree/adopt_skip.h). */
+int ph_lineage_note_unissued(const struct ph_lineage *lineage, const struct ph_side_store *restored,
+                             struct ph_error *err) PH_MUST_USE;
 /* Records the restore in DB. CONTINUED is the store that DB now continues, or NULL. */
 int ph_lineage_record(const struct ph_lineage *lineage, struct ph_db *db,
                       const struct ph_replaced_store *continued, struct ph_error *err) PH_MUST_USE;

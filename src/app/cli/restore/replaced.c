@@ -123,11 +123,12 @@ static int catch_up(struct ending *e, const struct ph_replaced_store **out_conti
     bool is_equal = false;
     if (e->outcome.scope != PH_RECOVER_ALL || oldest == NULL || !oldest->is_origin || !oldest->is_whole ||
         oldest->has_gone_back) {
-        return PH_OK;
+        return ph_lineage_note_unissued(&e->lineage, &e->restored, e->err);
     }
     PH_TRY(open_copy(e, "backup", &e->backup));
-    PH_TRY(ph_catch_up_run(&(struct ph_catch_up){&e->outcome, &e->config, oldest, &e->backup, &e->restored},
-                           &is_equal, e->err));
+    PH_TRY(ph_catch_up_run(
+        &(struct ph_catch_up){&e->outcome, &e->config, oldest, &e->backup, &e->restored, &e->lineage},
+        &is_equal, e->err));
     *out_continued = is_equal ? oldest : NULL;
     return PH_OK;
 }
