@@ -156,7 +156,7 @@ def test_a_restored_old_backup_keeps_its_vault(site):
     site.cli("backup", site.directory / "backups")
     move_to(site, 200).cli("clock", "confirm")
     site.stop()
-    site.cli("restore", site.directory / "backups", "--force")
+    site.cli("restore", site.directory / "backups", "--force", "--rollback", "--yes")
     site.start()
     assert "clock confirm" in json.dumps(site.json("deleted", "purge", "--yes")) and counts(site) == (1, 1)
 

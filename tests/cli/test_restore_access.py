@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A site restore names the access that it gives back, and can keep the revocations and the newer mail of the replaced store."""
+"""A site restore keeps the revocations of the replaced stores, or names the access that it gives back."""
 
 import contextlib
 import fcntl
@@ -24,6 +24,7 @@ NEW_PASSWORD = "another long password"
 KEEP = "--keep-revocations"
 UNDO = "--no-keep-revocations"
 MAIL = "--keep-newer-mail"
+ROLLBACK = "--rollback", "--yes"
 
 
 @pytest.fixture
@@ -108,7 +109,7 @@ def grant_and_revoke(site):
         f"support grant {FAY} for {ANN}: revoked", f"send-as {FAY} for {ANN}: revoked", f"share Plans of {FAY} with {ANN}: revoked",
         f"share Plans of {FAY} with -{EVE}: added", f"forward {FAY} to spy@example.net: revoked",
         f"alias sales@{DOMAIN} to {ANN}: revoked", f"user {BOB}: removed", f"suspension {CY}: added", f"closed mailbox {CY}: added",
-        f"suspension {DEE}: added", f"Sieve redirect {DEE} to thief@example.net: revoked", f"second factor {FAY}: added",
+        f"suspension {DEE}: added", f"second factor {FAY}: added",
         f"login limits {EVE}: added", "domain gone.example: removed", "domain suspension late.example: added",
         f"password {EVE}: changed", f"legal hold {EVE}: added", f"lockdown {DEE}: added",
     ])
@@ -121,7 +122,7 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
     assert entries(restore(site, "--dry-run", UNDO)) == expected
     result = site.server.cli("restore", site.backups / "all", "--force", "--dry-run", UNDO)
     assert b"undoes        token ci: revoked\n" in result.stdout
-    assert b"undoes 20 changes of access" in result.stderr and f"to keep       lockdown {DEE}".encode() in result.stdout
+    assert b"undoes 19 changes of access" in result.stderr and f"to keep       lockdown {DEE}".encode() in result.stdout
     assert entries(restore(site, "--dry-run", KEEP, MAIL)) == expected
     assert tree(site.server.data_dir) == before
     report = restore(site, UNDO)
@@ -129,6 +130,8 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
     assert entries({"access": [one | {"kept": False} for one in report["access"]]}) == expected
     assert report["access_is_complete"]
     assert not works(site, DEE)
+    site.receive(DEE, "for the thief")
+    assert site.relay.received == site.queue() == []
     assert works(site, ANN, phone)
     assert works(site, BOB)
     [record] = [record for record in site.json("audit") if record["operation"] == "restore"]
@@ -163,6 +166,8 @@ def test_revocations_are_kept_by_default(stack, tmp_path, is_encrypted):
     assert works(site, ANN)
     assert works(site, EVE, NEW_PASSWORD)
     assert site.receive(BOB) == site.receive(CY) == site.receive(f"sales@{DOMAIN}") == 550
+    assert report["removed_users"] == [BOB]
+    site.run("restore", site.backups / "all", "--user", BOB)
     assert site.inbox(BOB) == ["for bob"]
 
 
@@ -198,20 +203,17 @@ def pass_names_on(site):
     return phone
 
 
-FORMER = f"cy.former1@{DOMAIN}"
-PASSED_ON = {ANN: [f"first {BOB}", f"second {ANN}"], BOB: [f"first {ANN}", f"second {BOB}"], FORMER: [f"first {CY}"], CY: [f"second {CY}"]}
+PASSED_ON = {ANN: [f"first {BOB}", f"second {ANN}"], BOB: [f"first {ANN}", f"second {BOB}"], CY: [f"second {CY}"]}
 
 
 def test_a_name_that_changed_hands_opens_no_other_mail(site):
     phone = pass_names_on(site)
-    assert f"address {CY}: given to someone else" in entries(restore(site, KEEP), kept=True)
-    assert {user: site.inbox(user) for user in users(site)} == {user: PASSED_ON[user][:1] for user in (ANN, BOB, FORMER)}
-    assert site.receive(CY) == site.receive(FORMER) == 550
+    assert f"user {CY}: removed" in entries(restore(site, KEEP), kept=True)
     [previous] = site.server.data_dir.glob("before-restore-*")
-    assert [site.json("mirror", "recover", previous)["messages"] for _ in range(2)] == [3, 0]
+    assert site.json("mirror", "recover", previous)["messages"] == 0
     assert {user: site.inbox(user) for user in users(site)} == PASSED_ON
     assert [works(site, *login) for login in ((ANN,), (BOB, NEW_PASSWORD), (CY, NEW_PASSWORD))] == [True] * 3
-    assert [works(site, *login) for login in ((BOB,), (CY,), (CY, phone), (FORMER,), (FORMER, phone))] == [False] * 5
+    assert [works(site, *login) for login in ((BOB,), (CY,), (CY, phone))] == [False] * 3
 
 
 def test_newer_mail_of_another_person_is_reported_without_the_revocations(site):
@@ -234,7 +236,7 @@ def test_newer_mail_and_users_survive_a_series_of_restores(site):
     report = restore(site, MAIL)["newer_mail"]
     assert (report["messages"], sorted(report["users"])) == (2, [BOB, late])
     assert site.receive(ANN, "three") == 250
-    restore(site)
+    restore(site, *ROLLBACK)
     assert site.receive(ANN, "four") == 250
     assert site.inbox(ANN) == ["four", "one"]
     restore(site, MAIL)
@@ -280,8 +282,9 @@ def test_without_the_replaced_store_the_restore_says_that_it_cannot_know(site, r
         (site.server.directory / "posthouse.yaml.store-id").unlink()
         site.server.start().domain_add(DOMAIN)
         site.server.user_add(ANN, NEW_PASSWORD)
-    code, report, errors = attempt(site, KEEP)
-    assert (code, report["access"], report["access_is_complete"]) == (0, None, False)
+    assert [attempt(site, option, "--dry-run")[0] for option in (KEEP, MAIL)] == [65, 65]
+    code, report, errors = attempt(site)
+    assert (code, report["access"], report["access_is_complete"]) == (65 if replaced == "damaged" else 0, None, False)
     assert "gives back access that was revoked" in errors
     site.server.start()
     assert (works(site, ANN), tokens(site)) == (True, ["ci"])
@@ -302,7 +305,8 @@ def test_no_server_starts_until_the_revocations_are_kept(site):
     assert (tokens(site), len(list(site.server.data_dir.glob("before-restore-*")))) == ([], 1)
 
 
-@pytest.mark.parametrize("words", [(KEEP, UNDO), (KEEP, "--user", ANN), (MAIL, "--domain", DOMAIN)])
+@pytest.mark.parametrize("words", [(KEEP, UNDO), (KEEP, "--user", ANN), (MAIL, "--domain", DOMAIN), (MAIL, *ROLLBACK),
+                                   (*ROLLBACK, "--user", ANN)])
 def test_options_that_exclude_each_other(words, tmp_path):
     with contextlib.closing(Store()) as store:
         assert store.cli("restore", tmp_path, *words, check=False).returncode == 64
@@ -343,7 +347,7 @@ def test_a_name_that_is_given_again_after_a_restore_is_another_person(site):
     site.add(BOB)
     assert site.receive(BOB, "private") == 250
     second = backup(site)
-    restore(site, "--generation", first)
+    restore(site, "--generation", first, *ROLLBACK)
     site.run("user", "add", BOB, "--password-stdin", stdin=NEW_PASSWORD.encode())
     assert site.receive(BOB, "for the second") == 250
     code, report, _ = attempt(site, "--generation", second, KEEP, MAIL)
@@ -364,7 +368,7 @@ def test_newer_mail_does_not_go_into_a_shared_folder_of_the_same_name(site):
         client.command(b"CREATE Plans")
         for folder in b"Plans", b"Old":
             client.append(folder, b"Subject: in %s\r\n\r\ntext\r\n" % folder)
-    moved = {one["mailbox"] for one in restore(site, KEEP, MAIL)["newer_mail"]["mailboxes"]} - {"Plans"}
+    moved = {one["mailbox"] for one in restore(site, UNDO, MAIL)["newer_mail"]["mailboxes"]} - {"Plans"}
     assert site.inbox(BOB, "Plans") == ["in Old"]
     assert [(name[:10], site.inbox(BOB, name)) for name in moved] == [("Recovered-", ["in Plans"])]
 
@@ -388,7 +392,7 @@ def test_a_generation_from_the_future_does_not_hide_a_replaced_store(site):
     site.server.start()
     assert site.receive(ANN, "newer") == 250
     site.run("user", "suspend", BOB)
-    restore(site, "--generation", first)
+    restore(site, "--generation", first, *ROLLBACK)
     restore(site, "--generation", future, KEEP, MAIL)
     assert site.inbox(ANN) == ["newer"]
     assert not works(site, BOB)
@@ -412,7 +416,7 @@ def test_mail_that_was_restored_for_its_user_is_not_recovered_too(site):
     assert site.receive(ANN, "backed up") == site.receive(BOB, "only a copy") == 250
     backup(site)
     assert site.receive(ANN, "newer") == 250
-    replaced = restore(site, "--generation", first)["previous_store"]
+    replaced = restore(site, "--generation", first, *ROLLBACK)["previous_store"]
     site.run("restore", site.backups / "all", "--user", ANN)
     site.run("restore", site.backups / "all", "--user", BOB, "--into", ANN)
     assert site.json("mirror", "recover", replaced, "--dry-run")["messages"] == 2
@@ -433,7 +437,7 @@ def test_restored_mail_is_not_recovered_after_it_was_moved_or_deleted(site, scop
     assert site.receive(ANN, "moved") == site.receive(ANN, "deleted") == 250
     backup(site)
     assert site.receive(ANN, "newer") == 250
-    replaced = restore(site, "--generation", first)["previous_store"]
+    replaced = restore(site, "--generation", first, *ROLLBACK)["previous_store"]
     site.run("restore", site.backups / "all", *scope)
     move_and_delete(site)
     site.run("mirror", "recover", replaced)
@@ -497,7 +501,7 @@ def test_restores_and_recoveries_that_start_together_add_mail_once(site):
     assert {site.receive(ANN, subject) for subject in subjects} == {250}
     backup(site)
     site.server.stop()
-    whole = "restore", site.backups / "all", "--force", "--generation", first
+    whole = "restore", site.backups / "all", "--force", "--generation", first, *ROLLBACK
     replaced = site.json(*whole)["previous_store"]
     run_together(site, whole, whole)
     site.server.start()
@@ -510,9 +514,9 @@ def test_a_store_of_a_recovered_series_adds_nothing_later(site):
     site.add(ANN)
     backup(site)
     assert site.receive(ANN, "moved") == site.receive(ANN, "deleted") == 250
-    oldest = restore(site, MAIL)["previous_store"]
+    oldest = restore(site, UNDO)["previous_store"]
     move_and_delete(site)
-    restore(site, MAIL)
+    restore(site, UNDO)
     assert site.json("mirror", "recover", oldest)["messages"] == 0
     assert (site.inbox(ANN), site.inbox(ANN, "Work")) == ([], ["moved"])
 

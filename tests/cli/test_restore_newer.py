@@ -12,10 +12,11 @@ import pytest
 
 from support import logins
 from support.backups import tree
-from support.damage import flip
+from support.damage import flip, rows
 from support.holds import place, vault
 from support.imap import Client
-from support.site import DOMAIN, PASSWORD, SLOW, Site
+from support.mirror import pair
+from support.site import DOMAIN, PASSWORD, SLOW, Site, letter
 
 AL, BO, CY, TEAM = (f"{name}@{DOMAIN}" for name in ("al", "bo", "cy", "team"))
 ROLLBACK = "--rollback", "--yes"
@@ -108,7 +109,7 @@ def test_mail_that_was_sent_or_canceled_does_not_leave_again(site, options):
     site.relay.slow_reply = "451 4.3.0 later"
     restore(site, *options)
     states = {item["id"]: item["state"] for item in site.queue()}
-    assert ids[2] in states and {states.get(one, "recovery") for one in ids[:2]} == {"recovery"}
+    assert ids[2] in states and {states.get(one) for one in ids[:2]} <= {None, "held", "recovery"}
     assert options or states == {ids[2]: "held"}
     assert site.relay.received == [(SLOW, "sent")]
 
@@ -298,3 +299,24 @@ def test_a_store_that_was_moved_back_is_not_taken_for_the_unfinished_one(site):
     shutil.rmtree(data_dir / aside)
     database = (data_dir / "posthouse.db").read_bytes()
     assert database == (data_dir / os.path.basename(restore(site)["previous_store"]) / "posthouse.db").read_bytes()
+
+
+def test_a_mirror_copies_a_restored_message_whose_original_it_still_has(tmp_path):
+    """Both have one UIDL."""
+    with contextlib.ExitStack() as stack:
+        primary, mirror = pair(stack, {"sandbox": {"directories": [str(tmp_path)]}})
+        primary.domain_add(DOMAIN)
+        primary.user_add(AL, PASSWORD)
+        primary.deliver(letter("once"), AL)
+        primary.cli("backup", tmp_path / "all")
+        mirror.run("mirror")
+        mirror.catch_up()
+        mirror.stop()
+        primary.cli("mailbox", "clear", AL, "INBOX")
+        primary.cli("restore", tmp_path / "all", "--user", AL)
+        mirror.run("mirror")
+        mirror.catch_up()
+        mirror.stop()
+        primary.stop()
+        query = "SELECT messageId, uidl FROM pop3metadata WHERE uidl IS NOT NULL"
+        assert rows(mirror, query) == rows(primary, query) != []

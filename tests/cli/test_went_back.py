@@ -87,7 +87,8 @@ def test_restores_in_any_order(watcher, tmp_path, lose):
         watcher.take_state()
         store.stop()
         lose(store)
-        store.cli("restore", backups, "--force", "--generation", generations(backups)[index].name)
+        code = store.code("restore", backups, "--force", "--generation", generations(backups)[index].name)
+        assert code == (65 if lose is remove_replaced_stores else 0)
         watcher.use(30)
         store.cli("backup", backups, "--keep", 9)
         watcher.deliver(1)
@@ -135,7 +136,7 @@ def test_new_mailboxes_get_a_uid_validity_above_those_of_a_burst(watcher, tmp_pa
     highest = create(100)
     store.stop()
     lose(store)
-    store.cli("restore", tmp_path / "backups", "--force")
+    store.cli("restore", tmp_path / "backups", "--force", "--rollback", "--yes")
     store.start()
     assert create(1) > highest
 

@@ -37,7 +37,7 @@ from support.site import Relay
 
 COMMANDS = ["backup", "pass", "switch", "promotion", "restore", "recover"]
 EVENTS = ["kill", "full_disk", "flipped_bit", "staff_change", "clock_jump", "other_command"]
-FEATURES = {"restore": ["--keep-revocations", "--no-keep-revocations", "--keep-newer-mail"], "check": ["--from"]}
+FEATURES = {"restore": ["--keep-revocations", "--no-keep-revocations", "--keep-newer-mail", "--rollback"], "check": ["--from"]}
 JUMP_SECONDS = 366 * 86400
 HOLD_SECONDS = 1  # at most; the held thread may own a lock that the event needs
 SETTINGS = {
@@ -480,6 +480,8 @@ class Loop:
             keeps_revocations, keeps_mail = seed.history % 2, seed.history % 4 in (1, 2)
             options = ["--keep-revocations" if keeps_revocations else "--no-keep-revocations", *["--keep-newer-mail"] * keeps_mail]
             operator.restore_options = [option for option in options if option in self.features]
+            if "--rollback" in self.features and not keeps_mail:  # only a rollback drops mail
+                operator.restore_options = [*options, "--keep-newer-mail"] if keeps_revocations else ["--rollback", "--yes"]
             return Run(seed, operator, self.steps).play()
         except Exception as error:
             release = f" --release {self.release}" if self.release else ""

@@ -431,7 +431,7 @@ class Run(Observer):
 
     def run_recover(self):
         site = self.site
-        assert site.command("restore", site.backups, "--force").code == 0 and site.launch("serve"), site.log[-1]
+        assert site.command("restore", site.backups, "--force", "--rollback", "--yes").code == 0 and site.launch("serve"), site.log[-1]
         [old] = (site.root / DATA).glob("before-restore-*")
         self.interrupted("mirror", "recover", site.data_dir / old.name)
 

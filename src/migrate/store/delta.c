@@ -17,6 +17,7 @@ struct applying {
     struct ph_arena arena; /* for one message */
     bool verifies_present;
     bool needs_listing; /* of the mailbox at hand, like the next */
+    bool has_gone;      /* messages have left the mailbox at hand */
     PH_ARRAY(struct ph_uuid) replaced;
     struct ph_listed_messages missing;
     struct ph_listed_messages present;
@@ -72,6 +73,10 @@ static int compare_message(struct applying *a, const struct ph_mailbox_row *mail
         return PH_OK;
     }
     PH_TRY(read_target(a, &mailbox->id, &source[PH_LISTED_ID].uuid, &state, &found));
+    if (!state.exists && a->has_gone && source[PH_LISTED_UIDL].bytes.len > 0) {
+        a->needs_listing = true; /* one of them may still have this UIDL in the target */
+        return PH_OK;
+    }
     if (!state.exists || source[PH_LISTED_UID].i64 != target[PH_LISTED_UID].i64 ||
         !ph_bytes_eq(source[PH_LISTED_UIDL].bytes, target[PH_LISTED_UIDL].bytes)) {
         if (state.exists) {
@@ -100,6 +105,7 @@ static int apply_mailbox(struct applying *a, const struct ph_mailbox_row *mailbo
     a->replaced.count = 0;
     int result = ph_listed_decode(delta[PH_DELTA_MESSAGES].bytes, &messages, m->err);
     result = result == PH_OK ? ph_flat_rows_index(&gone, delta[PH_DELTA_GONE].bytes, "u", 1, m->err) : result;
+    a->has_gone = gone.list.count > 0;
     /* The digest of the last comparison no longer describes the target. */
     ph_checkpoint_put(&a->plan, &mailbox->id, &(struct ph_checkpoint){PH_MIGRATION_NONE});
     ph_counters_put(&a->plan, &mailbox->id, (uint64_t)delta[PH_DELTA_UID_NEXT].i64, modseq);

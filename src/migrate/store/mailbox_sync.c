@@ -7,6 +7,7 @@
  * has the digest of the snapshot, and later passes skip the mailbox while the source has that digest. A checkpoint that
  * says "copying" belongs to an interrupted pass, whose messages may not have been verified.
  */
+#include <jansson.h>
 #include <stdlib.h>
 
 #include "base/local.h"
@@ -112,18 +113,31 @@ int ph_target_list(struct ph_migration *m, const struct ph_mailbox_row *mailbox,
                               m->err);
 }
 
-/* A surplus message cannot wait if a missing one may need its UID. */
+/* Returns the UIDL of a listed message, which is its id unless it has another. */
+static struct ph_bytes uidl_of(const struct ph_flat_row *listed, char text[PH_UUID_TEXT_LEN + 1])
+{
+    ph_uuid_format(&listed->at[PH_LISTED_ID].uuid, text);
+    return listed->at[PH_LISTED_UIDL].bytes.len > 0 ? listed->at[PH_LISTED_UIDL].bytes : ph_bytes_str(text);
+}
+
+/* A surplus message cannot wait if a missing one may need its UID, or has its UIDL, as a restored message does. */
 static void free_uids(struct syncing *s)
 {
     int64_t lowest = INT64_MAX;
     size_t left = 0;
-    for (size_t i = 0; i < s->missing.list.count; i++) {
+    char text[PH_UUID_TEXT_LEN + 1];
+    json_auto_t *uidls = json_object();
+    for (size_t i = 0; s->surplus.list.count > 0 && i < s->missing.list.count; i++) {
+        const struct ph_bytes uidl = uidl_of(&s->missing.list.items[i], text);
+        json_object_setn_new_nocheck(uidls, (const char *)uidl.ptr, uidl.len, json_true());
         const int64_t uid = s->missing.list.items[i].at[PH_LISTED_UID].i64;
         lowest = uid != 0 && uid < lowest ? uid : lowest;
     }
     for (size_t i = 0; i < s->surplus.list.count; i++) {
         const struct ph_flat_row *one = &s->surplus.list.items[i];
-        if (one->at[PH_LISTED_UID].i64 >= lowest) {
+        const struct ph_bytes uidl = uidl_of(one, text);
+        if (one->at[PH_LISTED_UID].i64 >= lowest ||
+            json_object_getn(uidls, (const char *)uidl.ptr, uidl.len) != NULL) {
             ph_array_push(&s->replaced, one->at[PH_LISTED_ID].uuid);
         } else {
             s->surplus.list.items[left++] = *one;
