@@ -5,7 +5,9 @@ import contextlib
 
 import pytest
 
-from support.release import account, check_clients_after_release, check_queue_recovery, check_recovery, recover, release, start_site
+from support.recovery import check_changes_are_applied_once, settings
+from support.release import CAROL, account, check_clients_after_release, check_queue_recovery, check_recovery, recover, release, start_site
+from support.site import Relay
 from support.smtp_sink import Sink
 from support.store_migration import ALICE, BOB, PASSWORD, letter, migrate, store
 
@@ -41,6 +43,15 @@ def test_only_missing_mail_is_recovered(make_store):
     check_recovery(source, make_store("deferred"))
 
 
+def test_changes_are_applied_once(stack, kept_keyspaces):
+    common = settings(stack.enter_context(contextlib.closing(Relay())))
+    keyspace = stack.enter_context(kept_keyspaces.maker())(profile="deferred")
+    source = store(stack, common)
+    start_site(source)
+    source.user_add(CAROL, PASSWORD)
+    check_changes_are_applied_once(source, store(stack, {**common, **keyspace}))
+
+
 def test_pop3_keeps_its_uidls_in_a_profile_without_uids(make_store):
     source, target = make_store("sqlite"), make_store("lwt-free")
     start_site(source)
@@ -71,5 +82,8 @@ def test_the_account_for_a_reused_address_is_remembered(make_store):
     source.deliver(letter("late"), BOB)
     source.stop()
     release(target)
+    target.cli("user", "rename", BOB, f"robert.{BOB}")
     assert recover(target, source.data_dir, "--user", BOB, "--into", ALICE)["messages"] == 1
-    assert f"password of {ALICE}" in target.cli("mirror", "recover", source.data_dir).stdout.decode()
+    assert recover(target, source.data_dir)["problems"] == []
+    target.start()
+    assert account(target).count() == 4

@@ -213,7 +213,7 @@ def test_a_restore_of_a_user_lists_the_hold_that_has_ended(site):
     assert site.json("hold", "list") == []
 
 
-def test_holds_survive_a_promotion_and_a_later_one_is_reported(stack):
+def test_holds_survive_a_promotion_and_a_later_one_is_recovered(stack):
     user = store_migration.ALICE
     primary, mirror = pair(stack)
     primary.domain_add(store_migration.DOMAIN)
@@ -230,7 +230,8 @@ def test_holds_survive_a_promotion_and_a_later_one_is_reported(stack):
     primary.stop()
     mirror.cli("mirror", "promote")
     assert vault(mirror, user) == ["one"] and "legal hold" in mirror.refusal("deleted", "purge", user, "--days", "0", "--yes")
-    assert "repeat `hold add`" in mirror.cli("mirror", "recover", primary.data_dir).stdout.decode()
+    assert f"recovered: legal hold {store_migration.DOMAIN}: added" in mirror.cli("mirror", "recover", primary.data_dir).stdout.decode()
+    assert mirror.json("hold", "list") == primary.json("hold", "list")
 
 
 def test_the_api_and_the_self_service_page():

@@ -197,10 +197,10 @@ def test_promotion_after_the_loss_of_the_primary(stack):
     Account(mirror, ALICE, PASSWORD).deliver(letter("new"))
     kept, new = uids(mirror)
     assert kept == issued[0] and new > issued[1]
-    for recovered in (1, 0):
+    for recovered, changes in (1, ["token"]), (0, []):
         result = mirror.json("mirror", "recover", primary.data_dir)
         assert (result["messages"], result["queued"], result["problems"]) == (recovered, [], [])
-    assert [one["kind"] for one in result["not_recovered"]] == ["token"]
+        assert ([one["kind"] for one in result["changes"]], result["not_recovered"]) == (changes, [])
     Account(mirror, ALICE, PASSWORD).assert_holds(letter("one"), letter("new"), letter("lost"))
 
 

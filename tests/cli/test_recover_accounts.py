@@ -65,8 +65,8 @@ def problems(target, source, *options):
     return [one["text"] for one in json.loads(result.stdout)["problems"]]
 
 
-def changes(result):
-    return {f"{one['kind']} {one['name']}: {one['text']}" for one in result["not_recovered"]}
+def changes(result, member="changes"):
+    return {f"{one['kind']} {one['name']}: {one['text']}" for one in result[member]}
 
 
 @pytest.mark.parametrize("is_repeated", [False, True])
@@ -82,11 +82,12 @@ def test_mail_of_a_reused_address_waits_for_its_account(pair, is_repeated):
         reuse_carol(target)
     else:
         target.user_add(new, PASSWORD)
+        target.user_add(CAROL2, PASSWORD)  # so the first carol keeps her address
 
     assert recover(target, source.data_dir, "--user", CAROL, "--into", new, "--dry-run")["messages"] == 3  # with two drafts
     texts = problems(target, source)
     assert texts == problems(target, source, "--dry-run")
-    assert len(texts) == 3 and texts[0].startswith("2 messages not recovered")
+    assert len(texts) == 3 and texts[-1].startswith("2 messages not recovered")
     assert all(f"--user {CAROL} --into NAME" in text for text in texts)
     assert queued(target) == []
 
@@ -94,6 +95,19 @@ def test_mail_of_a_reused_address_waits_for_its_account(pair, is_repeated):
     assert (subjects(target, b"INBOX", new), subjects(target, b"INBOX", old)) == (["new"], [])
     assert (len(queued(target, "--user", new)), queued(target, "--user", old)) == (1, [])
     assert recover(target, source.data_dir)["problems"] == []
+
+
+def test_a_reused_address_passes_to_its_new_holder(pair):
+    source, target = pair
+    reuse_carol(source)
+    account(source, CAROL).deliver(letter("new"))
+    schedule(source, BOB, f"carol+tag@{DOMAIN}")
+    fail_over(source, target)
+    account(target, CAROL).deliver(letter("first"))
+    dry = recover(target, source.data_dir, "--dry-run")
+    assert dry == {**recover(target, source.data_dir), "dry_run": True}
+    send_delayed(target)
+    assert (subjects(target, b"INBOX", CAROL), subjects(target, b"INBOX", CAROL2)) == (["delayed", "new"], ["first"])
 
 
 def test_a_released_message_reaches_the_same_person(pair):
@@ -116,9 +130,20 @@ def test_mail_for_an_alias_does_not_go_to_the_former_user(pair):
     source.alias_add(CAROL, ALICE)
     schedule(source, BOB, CAROL)
     fail_over(source, target)
-    assert f"{CAROL} is a user here" in problems(target, source)[0]
-    target.user_remove(CAROL)
     assert len(recover(target, source.data_dir)["queued"]) == 1
+    send_delayed(target)
+    assert "delayed" in subjects(target, b"INBOX")
+    assert json.loads(target.cli("--json", "message", "list", f"carol.former1@{DOMAIN}").stdout) == []
+
+
+def test_mail_for_an_alias_does_not_go_to_a_new_user(pair):
+    source, target = pair
+    source.alias_add(DAVE, ALICE)
+    schedule(source, BOB, DAVE)
+    fail_over(source, target)
+    target.user_add(DAVE, PASSWORD)
+    assert f"{DAVE} is a user here" in problems(target, source)[0]
+    assert queued(target) == []
 
 
 def test_a_recovered_delayed_send_can_be_canceled(pair):
@@ -128,7 +153,7 @@ def test_a_recovered_delayed_send_can_be_canceled(pair):
     fail_over(source, target)
     recover(target, source.data_dir)
     target.cli("queue", "release", "--all")
-    with jmap(target, CAROL) as client:
+    with jmap(target, CAROL2) as client:
         assert submission_of(client, submission)["undoStatus"] == "pending"
         assert cancel(client, submission) is None
     until(lambda: queued(target) == [])
@@ -142,14 +167,16 @@ def test_changes_are_named_as_commands_make_them(pair):
     source.cli("user", "leave", BOB, "--forward", CAROL2)
     source.cli("sender", "block", "evil.test")
     fail_over(source, target)
-    assert {one for one in changes(recover(target, source.data_dir)) if not one.startswith(("subscription", "other settings"))} == {
-        f"user {CAROL}: renamed to {CAROL2}",
-        f"user {CAROL}: added; the address belongs to another account here",
-        f"user {ALICE}: SUSPENDED or LOCKED DOWN; repeat `user suspend` or `user lockdown` now",
-        f"lockdown of {ALICE}: added",
-        f"user {BOB}: LEFT; repeat `user leave` now",
+    result = recover(target, source.data_dir)
+    assert (result["users"], result["not_recovered"]) == ([CAROL], [])
+    assert changes(result) == {
+        f"address {CAROL}: renamed to {CAROL2}",
+        f"suspension {ALICE}: added",
+        f"lockdown {ALICE}: added",
+        f"suspension {BOB}: added",
+        f"closed mailbox {BOB}: added",
         f"forward {BOB} to {CAROL2}: added",
-        "sender rule (pattern evil.test, scope all, action block): added",
+        "sender rule evil.test for all: added",
     }
     for code, words in [(64, ["--user", CAROL]), (64, ["--into", CAROL]), (67, ["--user", DAVE, "--into", BOB]),
                         (67, ["--user", CAROL, "--into", DAVE])]:
@@ -180,7 +207,7 @@ def test_a_directory_entry_is_the_same_person(stack, tmp_path):
     dry = recover(target, source.data_dir, "--dry-run")
     result = recover(target, source.data_dir)
     assert dry == {**result, "dry_run": True}
-    assert not [one for one in changes(result) if one.startswith(("user", "password", "mail of"))]
+    assert not [one for one in changes(result, "not_recovered") if one.startswith(("user", "password", "address", "mail of"))]
     assert [subjects(target, b"INBOX", user) for user in (CAROL2, CAROL, DAVE)] == [["carol2", "early"], ["carol"], ["dave"]]
 
 
@@ -222,7 +249,7 @@ def test_a_recovered_user_keeps_a_negative_right(pair):
             assert any(line.words[-1].endswith(b"Board") for line in client.lines) == expected
 
 
-def test_revocations_are_listed_after_a_rename_on_the_new_primary(pair):
+def test_revocations_are_applied_after_a_rename_on_the_new_primary(pair):
     source, target = pair
     source.cli("app-password", "create", CAROL, "phone")
     source.cli("mailbox", "create", BOB, "Board")
@@ -235,11 +262,12 @@ def test_revocations_are_listed_after_a_rename_on_the_new_primary(pair):
     target.cli("user", "rename", CAROL, CAROL2, "--no-alias")
     target.cli("app-password", "create", CAROL2, "tablet")
     target.cli("mailbox", "grant", BOB, "INBOX", ALICE, "lr")
-    assert sorted(changes(recover(target, source.data_dir))) == [f"app password {CAROL2} phone: removed",
+    assert sorted(changes(recover(target, source.data_dir))) == [f"app password phone of {CAROL2}: revoked",
                                                                  f"share Board of {BOB} with {CAROL2}: revoked"]
+    assert json.loads(target.cli("--json", "user", "show", CAROL2).stdout)["app_passwords"] == ["tablet"]
 
 
-def test_released_restrictions_and_a_suspended_domain_are_named(pair):
+def test_released_restrictions_and_a_suspended_domain_are_applied(pair):
     source, target = pair
     for domain in ("one.example", "two.example", "three.example"):
         source.domain_add(domain)
@@ -258,14 +286,15 @@ def test_released_restrictions_and_a_suspended_domain_are_named(pair):
     source.cli("user", "suspend", DAVE)
     fail_over(source, target)
     assert changes(recover(target, source.data_dir)) >= {
-        "domain one.example: resumed",
-        "domain two.example: SUSPENDED; repeat `domain suspend` now",
-        "domain three.example: left the customer acme",
-        f"user {BOB}: resumed",
-        f"legal hold on {ALICE}: removed",
-        f"login limits of {CAROL}: added",
-        f"user {DAVE}: SUSPENDED; it has no account here yet",
+        "domain suspension one.example: removed",
+        "domain suspension two.example: added",
+        "customer of three.example for acme: revoked",
+        f"suspension {BOB}: removed",
+        f"legal hold {ALICE}: removed",
+        f"login limits {CAROL}: added",
+        f"suspension {DAVE}: added",
     }
+    assert target.cli("dump").stdout == source.cli("dump").stdout
 
 
 def test_a_user_who_was_removed_here_gets_nothing_back(pair):
@@ -278,6 +307,7 @@ def test_a_user_who_was_removed_here_gets_nothing_back(pair):
     target.user_add(CAROL, PASSWORD)
     result = recover(target, source.data_dir)
     assert len(result["queued"]) == 1 and not [one for one in changes(result) if CAROL in one]
+    assert {one["why"] for one in result["not_recovered"]} == {"the account or address was removed here"}
     assert recover(target, source.data_dir)["queued"] == []
     send_delayed(target)
     assert (account(target, CAROL).count(), account(target, BOB).count()) == (0, 1), "only a bounce"
@@ -293,4 +323,4 @@ def test_queued_mail_follows_a_user_who_was_renamed_twice(pair):
     target.user_add(CAROL2, PASSWORD)
     assert len(recover(target, source.data_dir)["queued"]) == 2
     send_delayed(target)
-    assert [subjects(target, b"INBOX", user) for user in (CAROL, CAROL2)] == [["delayed"] * 2, []]
+    assert [subjects(target, b"INBOX", user) for user in (DAVE, CAROL2)] == [["delayed"] * 2, []]

@@ -182,17 +182,15 @@ def test_other_changes_are_named(stack, source):
     release(target)
     target.user_remove(f"gone@{DOMAIN}")
     target.user_passwd(BOB, "changed-on-this-side")
+    assert f"to recover: password {ALICE}: changed\n" in target.cli("mirror", "recover", source.data_dir, "--dry-run").stdout.decode()
     result = recover(target, source.data_dir)
-    changes = {(one["kind"], one["name"].partition(" ")[0], one["text"].split()[0]) for one in result["not_recovered"]}
-    assert changes == {
-        ("password of", ALICE, "changed"),
-        ("user", CAROL, "added"),
+    assert {(one["kind"], one["name"], one["text"]) for one in result["changes"]} == {
+        ("password", ALICE, "changed"),
         ("Sieve scripts", BOB, "changed"),
-        ("token", "monitor", "removed"),
-        ("mail of", f"gone@{DOMAIN}", "1"),
+        ("token", "monitor", "revoked"),
     }
-    assert (result["messages"], result["users"]) == (0, [])
-    assert f"not recovered: password of {ALICE}: changed\n" in target.cli("mirror", "recover", source.data_dir).stdout.decode()
+    assert (result["messages"], result["users"]) == (0, [CAROL])
+    assert f"not recovered: mail of gone@{DOMAIN}: 1 message" in target.cli("mirror", "recover", source.data_dir).stdout.decode()
 
 
 def test_problems_do_not_stop_the_recovery(stack, source):
@@ -205,11 +203,10 @@ def test_problems_do_not_stop_the_recovery(stack, source):
     source.stop()
     damage_last_message(source)
     release(target)
-    for recovered, problems in ((1, 2), (1, 1), (0, 1)):
+    for recovered, problems in ((2, 1), (0, 1)):
         result = target.cli("--json", "mirror", "recover", source.data_dir, check=False)
         answer = json.loads(result.stdout)
         assert (result.returncode, answer["messages"], len(answer["problems"])) == (65, recovered, problems)
-        target.cli("domain", "add", "example.com", check=False)
 
 
 def test_other_directories_are_refused(stack, source, tmp_path):

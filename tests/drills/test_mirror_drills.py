@@ -54,7 +54,7 @@ def recover(site, old, new, deleted):
         steps.run(2, new)
         report = steps.run(3, new)
         assert any(deleted in line and "sent, bounced or deleted" in line for line in report.splitlines()), report
-        new.shell(steps.script(5).replace(" ID", f" {deleted}"))
+        assert deleted not in steps.run(5, new)
 
 
 def switch(site, old, new, alice):

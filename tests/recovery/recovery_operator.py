@@ -174,10 +174,13 @@ class Operator:
     # ---- Recovery of a replaced store's mail ----
 
     def allow_newer(self, old):
-        """Allows the mail of the store with the facts OLD, and the accounts that only it has."""
+        """Allows the mail and the settings of the store with the facts OLD. An account that it has removed may be closed instead."""
         model = self.model
-        absent = {person.number for person in model.people if None in model.values(("address", person.number)) and person.address}
-        model.widen(old, lambda key: key not in model.deleted and None in model.values(key) if key[0] == "mail" else key[1] in absent)
+        model.widen(old, lambda key: key[0] != "mail" or key not in model.deleted and None in model.values(key))
+        for person in model.people:
+            if not person.address and None in old.get(("address", person.number), ABSENT):
+                closed = {("suspended", person.number): frozenset([True])}
+                model.widen(closed, lambda key, number=person.number: key[0] in ("suspended", "role", "secret") and key[1] == number)
 
     def require_newer(self, old, damaged):
         model = self.model

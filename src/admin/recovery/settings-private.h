@@ -54,7 +54,7 @@ struct ph_comparison {
     struct ph_buf lists[2]; /* of the old store and the live one */
     PH_ARRAY(struct ph_difference) items;
     json_t *facts;        /* of enum ph_fact, by id */
-    json_t *mailboxes[2]; /* the row of each, by its id and by its owner and name */
+    json_t *mailboxes[2]; /* [name, UIDVALIDITY, owner, id], by the id and by the owner and name */
     struct ph_account_states *live;
     struct ph_account_states *merged; /* the live ones with the changes that are kept so far */
     uint64_t as_of_us;                /* the old store knows of no removal since then */

@@ -238,6 +238,11 @@ static int decide(struct ph_comparison *s, struct ph_difference *item)
     }
     item->why = item->why != NULL ? item->why : object(s, item);
     PH_TRY(item->why == NULL && item->is_put ? ph_comparison_offer(s, item) : PH_OK);
+    if (item->why != NULL && ph_difference_is(item, PH_RECORD_APP_PASSWORDS) && item->is_in_live &&
+        !item->by_live) {
+        item->is_put = false; /* the one that had its name was revoked */
+        item->why = NULL;
+    }
     set_kept(s, item, item->why == NULL);
     return PH_OK;
 }

@@ -110,12 +110,15 @@ static const char *place_of(const struct ph_comparison *s, struct ph_bytes owner
     return ph_arena_printf(arena, "%s\n%s", ph_arena_strdup(arena, owner), ph_arena_strdup(arena, name));
 }
 
+static json_t *raw(struct ph_bytes bytes)
+{
+    return json_stringn_nocheck((const char *)bytes.ptr, bytes.len);
+}
+
 static void note_mailbox(struct ph_comparison *s, int side, const struct ph_flat_row *row)
 {
-    json_t *value =
-        json_pack("[o, I, o]", json_stringn_nocheck((const char *)row->at[2].bytes.ptr, row->at[2].bytes.len),
-                  (json_int_t)row->at[3].i64,
-                  json_stringn_nocheck((const char *)row->at[1].bytes.ptr, row->at[1].bytes.len));
+    json_t *value = json_pack("[o, I, o, o]", raw(row->at[2].bytes), (json_int_t)row->at[3].i64,
+                              raw(row->at[1].bytes), raw(ph_baseline_name(&row->at[0].uuid)));
     json_object_setn_nocheck(s->mailboxes[side], (const char *)row->at[0].uuid.b, PH_UUID_BYTES, value);
     json_object_set_new_nocheck(s->mailboxes[side], place_of(s, row->at[1].bytes, row->at[2].bytes), value);
 }
@@ -323,6 +326,15 @@ static bool classify_share(const struct ph_comparison *s, struct ph_difference *
     return true;
 }
 
+/* A mailbox that the old store has renamed or deleted keeps its name here, and so its subscription. */
+static bool has_same_name(const struct ph_comparison *s, const char *place)
+{
+    const struct ph_bytes id = ph_json_bytes_of(json_array_get(json_object_get(s->mailboxes[OLD], place), 3));
+    return json_object_get(s->mailboxes[LIVE], place) != NULL
+               ? id.len > 0
+               : id.len == 0 || json_object_getn(s->mailboxes[LIVE], (const char *)id.ptr, id.len) == NULL;
+}
+
 static void classify_mapping(const struct ph_comparison *s, struct ph_difference *item)
 {
     const struct ph_bytes mapping = item->row.at[2].bytes;
@@ -363,11 +375,7 @@ static bool classify(const struct reading *r, struct ph_difference *item)
         item->ids[0] =
             at[0].i64 == PH_QUOTA_DOMAIN ? joined(s, PH_BYTES(""), at[1].bytes) : ph_id_stored(at[1].bytes);
         break;
-    case PH_RECORD_SUBSCRIPTIONS: { /* a mailbox that one store has made, renamed or deleted takes its subscription along */
-        const char *place = place_of(s, at[0].bytes, at[1].bytes);
-        return (json_object_get(s->mailboxes[OLD], place) == NULL) ==
-               (json_object_get(s->mailboxes[LIVE], place) == NULL);
-    }
+    case PH_RECORD_SUBSCRIPTIONS: return has_same_name(s, place_of(s, at[0].bytes, at[1].bytes));
     case PH_RECORD_DOMAINS:
         item->ids[0] = joined(s, PH_BYTES(""), at[0].bytes);
         item->effect = is_of(item, "domains") ? item->effect : 0;

@@ -118,6 +118,9 @@ static const char *name_of(const struct ph_comparison *s, const struct ph_differ
     switch (item->kind->id) {
     case PH_ACCOUNT_NAME: return address_in(s, s->live, item->ids[0]);
     case PH_ACCOUNT_BARRED: return text_of(s, item->name);
+    case PH_DOMAIN_CUSTOMER:
+        return ph_arena_printf(arena, "%s for %s", names[0],
+                               text_of(s, ph_bytes_from(item->name, item->ids[0].text.len + 2)));
     case PH_ACCOUNT_LINK: return names[0];
     case PH_RECORD_TOKENS: return text_of(s, at[0].bytes);
     case PH_RECORD_QUOTA: return names[0][0] != '\0' ? names[0] : "all";
