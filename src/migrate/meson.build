@@ -113,6 +113,7 @@ unit_tests = files(
   'format/maildir_test.c',
   'format/mbox_test.c',
   'imap/remote_answer_test.c',
+  'merge/digest_test.c',
   'merge/tally_test.c',
 )
 contract_tests = files(

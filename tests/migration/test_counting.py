@@ -182,7 +182,9 @@ def test_imports_of_one_account_wait_for_each_other(site, tmp_path):
         try:
             fcntl.fcntl(lock, fcntl.F_OFD_SETLK, struct.pack("hhqqi", fcntl.F_RDLCK, 0, 0, 0, 0))
             commands = [[site.binary, "--config", site.config_path, "import", USER, source] for source in sources]
-            processes = [running.enter_context(subprocess.Popen(one, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)) for one in commands]
+            processes = [
+                running.enter_context(subprocess.Popen(one, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)) for one in commands
+            ]
             assert all(b"waiting: another import" in process.stderr.readline() for process in processes)
         finally:
             os.close(lock)
