@@ -110,7 +110,8 @@ def test_the_backup_and_the_restore_of_a_renamed_domain_say_what_to_do(site):
     assert site.receive(f"info@{NEW}") == site.receive(f"info@{OLD}") == 550
 
 
-def test_a_renamed_domain_that_was_removed_returns_with_its_aliases(site):
+@pytest.mark.parametrize("name", [OLD, NEW])
+def test_a_renamed_domain_that_was_removed_returns_with_its_aliases(site, name):
     [ann] = customer(site, OLD, "ann")
     run_all(site, f"""
         alias add info@{OLD} {ann}
@@ -118,10 +119,10 @@ def test_a_renamed_domain_that_was_removed_returns_with_its_aliases(site):
         domain rename {OLD} {NEW}
         domain remove {OLD} --yes
         domain remove {NEW} --with-users --yes
-        domain add {NEW}
+        domain add {name}
         restore {site.backups}/all --domain {OLD}
     """)
-    assert site.receive(f"info@{NEW}", "back") == 250 and site.inbox(f"ann@{NEW}") == ["back"]
+    assert site.receive(f"info@{name}", "back") == 250 and site.inbox(f"ann@{name}") == ["back"]
 
 
 def test_a_user_who_is_restored_by_the_old_name_returns_to_the_new_domain(site):

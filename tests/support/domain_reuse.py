@@ -133,7 +133,8 @@ def check_a_restore_refuses_another_customer(site: Any) -> None:
     assert restore("first", "--domain", domain).returncode == 73
     assert restore("second", "--user", bob).returncode == 0 and users() == [bob, cy]
     forced = restore("first", "--domain", domain, "--force")
-    assert forced.returncode == 65 and f"{bob} is now another account" in forced.stderr.decode() and users() == [ann, bob, cy]
+    assert forced.returncode == 0 and f"{bob}: not restored: user" in forced.stdout.decode() and users() == [ann, bob, cy]
+    assert f"{bob} is now another account" in restore("first", "--user", bob, "--force").stderr.decode()
 
 
 CHECKS = [check_the_next_customer_sees_nothing, check_a_restore_refuses_another_customer]

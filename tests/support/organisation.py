@@ -71,6 +71,7 @@ class Organisation:
         self.deferred = []  # (subject, sender)
         self.outside = []  # (address, subject)
         self.backup = None  # (directory, {person: a copy of that time})
+        self.replaced, self.reset = set(), set()  # since the backup: (person, the attribute of a rule), and who has a new password hash
         self.log = [f"seed {seed}"]
 
     # ---- The model ----
@@ -261,6 +262,7 @@ class Organisation:
         if not (person := self.pick(lambda one: one.redirects)):
             return False
         person.is_banned = not person.is_banned
+        self.replaced.add((person, "is_banned"))
         self.site.run("policy", "set", person.address, "outside-forwarding", "deny" if person.is_banned else "allow")
         return f"{person.number}"
 
@@ -275,6 +277,7 @@ class Organisation:
         if not (person := self.pick()):
             return False
         person.retention_days = 100 + next(self.numbers)
+        self.replaced.add((person, "retention_days"))
         self.site.run("retention", "set", person.address, str(person.retention_days))
         return f"{person.number}"
 
@@ -392,6 +395,7 @@ class Organisation:
             self.check_inbox(person)
         self.site.run("backup", directory)
         self.backup = directory, {one: dataclasses.replace(one, inbox=list(one.inbox)) for one in self.staff()}
+        self.replaced, self.reset = set(), set()
         return directory.name
 
     def step_restore(self):
@@ -409,11 +413,14 @@ class Organisation:
         if person.address:
             person.inbox += [subject for subject in then.inbox if subject not in person.inbox]
         elif not is_taken:
-            is_restricted, has_left = person.is_suspended > then.is_suspended or person.has_left > then.has_left, person.has_left
-            kept = {name: getattr(then, name) and getattr(person, name) == getattr(then, name) for name in ("redirects", "is_banned")}
-            vars(person).update(vars(then), inbox=list(then.inbox), forward=None, delegates=frozenset(), is_auditor=False, **kept)
+            has_left, redirects = person.has_left, person.redirects
+            is_restricted = person.is_suspended > then.is_suspended or has_left > then.has_left
+            vars(person).update(vars(then), inbox=list(then.inbox), forward=None, delegates=frozenset(), is_auditor=False)
+            vars(person).update({name: 0 for one, name in self.replaced if one is person}, redirects=redirects and then.redirects)
             if is_restricted:
-                person.is_suspended, person.has_left = True, has_left or then.has_left
+                person.is_suspended, person.has_left = True, has_left
+                self.reset.add(person)
+            if person in self.reset:
                 self.site.server.user_passwd(then.address, person.password)
             person.holds = person.held_mail = frozenset()
             self.give_address(person, then.address)

@@ -25,8 +25,8 @@ struct ph_restore_account {
 struct ph_restore {
     const struct ph_restore_options *options;
     const struct ph_admin *backup;
-    const char *domain;    /* NULL with --user */
-    const char *returning; /* as in struct ph_offer */
+    const char *domain;       /* NULL with --user */
+    const char *returning[2]; /* as in struct ph_offer, and the last name of a renamed domain or NULL */
     struct ph_arena arena;
     struct ph_error *err;
     bool is_foreign; /* the backup is of another site */

@@ -73,31 +73,37 @@ void ph_restore_skip(struct ph_restore *r, const char *where, const char *what, 
 
 /* ---- Adding one item ---- */
 
+/* Sets *OUT_ANSWER to the objection to an item of KIND, if there is one under each name of what is returning. */
+static int find_objection(struct ph_restore *r, int kind, const char *const *names, json_t **out_answer)
+{
+    for (size_t i = 0;
+         i < 2 && r->returning[i] != NULL && (i == 0 || ph_json_text(*out_answer, "reason") != NULL); i++) {
+        json_t *arguments = json_pack("{s:s, s:s*, s:s*, s:s*, s:I, s:s}", "kind", ph_record_kind(kind)->name,
+                                      "subject", names[0], "key", names[1], "value", names[2], "as_of",
+                                      (json_int_t)r->options->as_of_us, "returning", r->returning[i]);
+        PH_TRY(ph_restore_ask(r, "removals check", arguments, out_answer));
+    }
+    return PH_OK;
+}
+
 /* A note may be under either name: that of an alias ends with its id, and a released store has only names. */
 int ph_restore_compare(struct ph_restore *r, struct ph_restore_item *item)
 {
-    static const char *const members[PH_RULE_PARTS] = {"subject", "key", "value"};
-    json_auto_t *asked = NULL;
-    for (unsigned round = 0; round < 2 && item->reason == NULL; round++) {
-        json_t *answer = NULL;
-        json_auto_t *arguments =
-            json_pack("{s:s, s:I, s:s}", "kind", ph_record_kind(item->kind)->name, "as_of",
-                      (json_int_t)r->options->as_of_us, "returning", r->returning);
-        for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
-            const char *name = round == 0 && item->live[part] != NULL ? item->live[part] : item->names[part];
-            if (name != NULL) {
-                json_object_set_new(arguments, members[part], ph_json_cstring(name));
-            }
-        }
-        PH_TRY(json_equal(arguments, asked)
-                   ? PH_OK
-                   : ph_restore_ask(r, "removals check", json_copy(arguments), &answer));
-        asked = asked == NULL ? json_incref(arguments) : asked;
-        if (ph_json_text(answer, "reason") != NULL) {
-            item->reason =
-                ph_restore_text(r, "%s; `posthouse %s` adds it again", ph_json_text(answer, "reason"),
-                                item->command != NULL ? item->command : ph_json_text(answer, "command"));
-        }
+    const char *live[PH_RULE_PARTS];
+    bool is_renamed = false;
+    json_t *answer = NULL;
+    for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+        live[part] = item->live[part] != NULL ? item->live[part] : item->names[part];
+        is_renamed |= item->live[part] != NULL && strcmp(live[part], item->names[part]) != 0;
+    }
+    PH_TRY(item->reason == NULL ? find_objection(r, item->kind, live, &answer) : PH_OK);
+    PH_TRY(answer != NULL && ph_json_text(answer, "reason") == NULL && is_renamed
+               ? find_objection(r, item->kind, item->names, &answer)
+               : PH_OK);
+    if (ph_json_text(answer, "reason") != NULL) {
+        item->reason =
+            ph_restore_text(r, "%s; `posthouse %s` adds it again", ph_json_text(answer, "reason"),
+                            item->command != NULL ? item->command : ph_json_text(answer, "command"));
     }
     return PH_OK;
 }
@@ -200,7 +206,7 @@ int ph_restore_run(const struct ph_restore_options *options, json_t **out_result
     struct ph_restore r = {.options = options,
                            .backup = options->backup,
                            .domain = options->domain,
-                           .returning = options->domain,
+                           .returning = {options->domain},
                            .err = err,
                            .owned = owned,
                            .cache = cache,

@@ -232,7 +232,7 @@ int ph_restore_login(struct ph_restore *r, const char *name)
     const bool is_present = ph_json_flag(run.found, "is_same") && ph_json_flag(run.found, "is_user");
     struct ph_restore_item item = {
         PH_RECORD_USER, {ph_json_text(run.found, "address")}, .command = "restore --user"};
-    r->returning = r->domain != NULL ? r->domain : item.names[0];
+    r->returning[0] = r->domain != NULL ? r->domain : item.names[0];
     PH_TRY(r->domain != NULL && !is_present && ph_json_flag(run.found, "is_same")
                ? ph_restore_compare(r, &item)
                : PH_OK);

@@ -47,6 +47,7 @@ static int restore_name(struct ph_restore *r)
                   "domain rules: add those that are missing by hand, or run `posthouse domain rename %s %s`, "
                   "restore again, and repeat the rename",
                   name, name, r->domain));
+    r->returning[1] = ph_json_text(domain, "last_name");
     r->is_domain_missing = !ph_json_flag(domain, "exists");
     if (!r->is_domain_missing) {
         return ph_restore_check_customer(r, r->domain);

@@ -68,6 +68,9 @@ static int locate_domain(struct ph_operation *op, struct ph_bytes domain)
         PH_TRY(found == PH_ENOTFOUND ? PH_OK : found);
         present = found == PH_OK ? last : present;
     }
+    if (!ph_bytes_eq(last, domain)) {
+        json_object_set_new(op->result, "last_name", ph_op_string(last));
+    }
     const int found = ph_domain_check(accounts, domain, op->err);
     json_object_update_new(
         op->result,

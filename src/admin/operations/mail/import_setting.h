@@ -20,8 +20,8 @@ struct ph_operation;
  * "user locate" tells a restore what its names mean in this store. By its arguments:
  *
  *     store                the identity of a backup's store; "is_foreign" says that this store does not continue it
- *     domain, as_of        exists, name (after the renames since that time), tenure_start, has_changed_hands (under an earlier name, since that
- *                          time), customer, has_administrators, was_suspended (when it was removed since)
+ *     domain, as_of        exists, last_name (if it was renamed since), name (the last one that exists), tenure_start, has_changed_hands
+ *                          (since, under an earlier name), customer, has_administrators, was_suspended (when it was removed since)
  *     key                  for that id: key, address, is_current, is_user, entry, state and last (admin/account/last_state.h)
  *     user                 the same for the present or last holder of the address, and as "due" the id that the address stands for
  *     user, key, entry,    the same for that account of a backup. Without "is_same", the id is nobody's or another person's.
