@@ -66,9 +66,9 @@ def test_a_site_restore_repeats_several_renames_but_not_that_of_the_next_custome
     before = rights()
     assert site.receive(f"team@{OLD}", "newer") == 250
     assert restore(site, "--keep-newer-mail") == [
-        "domain left.example: changed hands", f"domain mid.example: renamed to {NEW}", f"domain {OLD}: renamed to mid.example",
+        f"address {ann}: renamed to ann@{NEW}", f"address desk@{OLD}: renamed to desk@{NEW}", "domain left.example: changed hands",
         f"user {bob}: removed"]  # fmt: skip
-    assert rights() == before and (bob,) in fields(site, "user", "user")
+    assert rights() == before and (bob,) not in fields(site, "user", "user")
     run_all(site, f"check\nsend-as grant desk@{OLD} team@{NEW}")
     assert site.submit(f"ann@{NEW}", f"team@{NEW}", "as desk", sender=f"desk@{OLD}") == 250
     assert site.inbox(f"ann@{NEW}") == ["as desk", "newer"]

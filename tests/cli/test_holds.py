@@ -166,6 +166,7 @@ def test_a_forced_restore_names_the_holds_that_it_drops(stack, tmp_path, ending,
     site.run("backup", backup)
     site.run("user", "rename", ANN, CY)
     dropped = [{"id": place(site, name, reason), "name": name, "reason": reason} for name, reason in [(DOMAIN, "audit"), (CY, "case 2")]]
+    dropped[1]["name"] = ANN  # the rename is undone too
     getattr(site.server, ending)()
 
     def files():
@@ -175,7 +176,7 @@ def test_a_forced_restore_names_the_holds_that_it_drops(stack, tmp_path, ending,
     before = files()
     dropping = ["restore", backup, "--force", "--no-keep-revocations"]
     result = site.server.cli(*dropping, "--dry-run")
-    assert f"{dropped[1]['id']} on {CY}: case 2" in result.stdout.decode() and b"lacks 2 of the present legal holds" in result.stderr
+    assert f"{dropped[1]['id']} on {ANN}: case 2" in result.stdout.decode() and b"lacks 2 of the present legal holds" in result.stderr
     unconfigured = site.json(*dropping, "--dry-run", "--to", site.server.data_dir)["dropped_holds"]
     assert unconfigured == dropped
     assert files() == before

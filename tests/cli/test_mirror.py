@@ -348,9 +348,9 @@ def test_generations_are_pruned_and_can_be_restored(stack, tmp_path):
     assert mirror.cli("backup", backups, "--verify").returncode == 0
 
 
-def restore_over(machine, backups):
+def restore_over(machine, backups, *options):
     machine.stop()
-    machine.cli("restore", backups, "--to", machine.data_dir, "--force")
+    machine.cli("restore", backups, "--to", machine.data_dir, "--force", *options)
     machine.start()
 
 
@@ -380,7 +380,7 @@ def assert_it_keeps_newer_mail(primary, mirror, backups):
     Account(primary, ALICE, PASSWORD).deliver(letter("newer"))
     mirror.catch_up()
     wanted = messages(mirror)
-    restore_over(primary, backups)
+    restore_over(primary, backups, "--rollback", "--yes")
     assert len(messages(primary)) == len(wanted) - 1
     assert_it_stops(mirror, wanted)
 
@@ -490,7 +490,7 @@ def test_a_restored_site_forgets_a_failure_before_its_backup(stack, tmp_path):
     primary.stop()
     primary.cli("backup", tmp_path / "backups")
     primary.start()
-    restore_over(primary, tmp_path / "backups")
+    restore_over(primary, tmp_path / "backups", "--rollback", "--yes")
     assert findings(primary, "backup") == []
 
 
