@@ -54,6 +54,7 @@ def test_a_shared_keyspace_takes_only_what_james_verifies(store):
     data = store.cli("user", "export").stdout
     store.user_remove("ida@example.org")
     assert run_import(store, "user", data)[0] == {"skipped": 1}
-    assert run_import(store, "user", data.replace(b"ida@", b"kim@")) == ({"added": 1}, {})
-    assert exported(store) == {"kim@example.org": before["ida@example.org"] | {"user": "kim@example.org"}}
-    assert accepts(store, "kim@example.org", "long enough")
+    store.user_add("ida@example.org", "another password")
+    assert run_import(store, "user", data, "--update") == ({"updated": 1}, {})
+    assert exported(store) == before
+    assert accepts(store, "ida@example.org", "long enough")

@@ -11,7 +11,9 @@ import pytest
 import stores
 from support import problems
 from support.damage import database, rows
-from support.posthouse import Server
+from support.posthouse import BINARY, Server
+from support.provisioning import commands
+from support.releases import release_binary
 
 
 @contextlib.contextmanager
@@ -61,3 +63,25 @@ def test_a_problem_with_its_time_in_seconds_survives():
         rows(server, "PRAGMA user_version = 10")
         server.cli("schema", "upgrade")
         problems.await_problems(server.start(), "unclean-end", "", True)
+
+
+@pytest.mark.long
+def test_what_an_earlier_release_has_removed_stays_removed():
+    al, bo, cy = (f"{name}@example.org" for name in ("al", "bo", "cy"))
+    text = f"""
+    domains: [example.org]
+    users: [{al}, {bo}, {cy}]
+    aliases: {{info@example.org: {al}}}
+    forwards: {{{al}: {bo}}}
+    rules: {{deputy: [{{user: {bo}, deputy: {al}, access: read}}]}}
+    """
+    with contextlib.closing(stores.Site({}, release_binary("0.4.0"))) as server:
+        server.cli("apply", "-", stdin=text.encode())
+        for command in (f"user remove {cy} --yes", f"alias remove info@example.org {al}", f"alias remove {al} {bo} --type forward",
+                        f"deputy remove {bo} {al}"):
+            server.cli(*command.split())
+        server.binary = BINARY
+        server.cli("schema", "upgrade")
+        assert commands(server, text) == []
+        server.cli("user", "rename", al, "alan@example.org")
+        assert commands(server, text.replace(al, "alan@example.org")) == []
