@@ -245,7 +245,8 @@ def test_restore_of_a_user_brings_back_settings_but_no_grants(site, is_journal_r
         site.run("user", "remove", BOB)
         site.add(BOB)
     report = site.run("restore", backup, "--user", ANN)
-    assert f"not restored: send_as {INFO}" in report and ("not restored: policy journal" in report) == is_journal_replaced
+    assert f"not restored: send_as {INFO}" in report
+    assert (f"not restored: policy {ANN} journal" in report) == is_journal_replaced
     journal = [] if is_journal_replaced else [{"key": "journal", "value": BOB, "author": "site"}]
     expected = {name: OF_ANN[name] for name in ("sender_rules", "may_forward_to")} | {"policy": journal + OF_ANN["policy"]}
     assert rules_in(site.json("user", "show", ANN)) == expected

@@ -604,14 +604,15 @@ class Model:
         return bool(names & causes)
 
     def source_of(self, backup, address, is_typed):
-        """Returns the account of BACKUP that a restore means by ADDRESS. One that IS_TYPED means its last holder, if BACKUP has that one."""
+        """Returns the account of BACKUP that a restore means by ADDRESS. One that IS_TYPED means its last holder, if BACKUP has it."""
         holders = [one for one in self.accounts if one.name == address and one.state == "removed" and is_typed]
         last = max(holders, key=lambda one: one.removal.time, default=None)
         return next((one for one in backup.users() if last and one.id == last.id), None) or backup.user(address)
 
     def is_revoked(self, edge, source, target, named):
-        """Tells whether EDGE of a backup has been removed since, other than with the account id or the domain that the restore has NAMED."""
-        same = [one for one in self.edges if one.kind == edge.kind and (one.birth == edge.birth or (one.source, one.target) == (source, target))]
+        """Tells whether EDGE of a backup has been removed since, other than with the account id or the domain NAMED."""
+        same = [one for one in self.edges
+                if one.kind == edge.kind and (one.birth == edge.birth or (one.source, one.target) == (source, target))]
         return bool(same) and all(one.ended and (one.is_sure or one.ended == "command") and not self.returns_with(one.causes, named)
                                   and (one.ended != "replacement" or one.kind in (*RULES, "redirect")) for one in same)
 
@@ -619,8 +620,9 @@ class Model:
         """The password of the backup opens the account only if it did so until the removal, without any new restriction."""
         account = self.by_id(earlier)
         state = account.removal.state
-        is_restricted = (state not in ("active", earlier.state) and earlier.state != "closed") or any(
-            now and not then for now, then in ((account.factor, earlier.factor), (account.acting("login_limits"), earlier.acting("login_limits"))))
+        is_restricted = bool((state not in ("active", earlier.state) and earlier.state != "closed")
+                             or (account.factor and not earlier.factor)
+                             or (account.acting("login_limits") and not earlier.acting("login_limits")))
         if account.lockdowns == earlier.lockdowns and (is_restricted or account.password != earlier.password):
             self.locked_out.append(account)
         self.end(account.acting("login_limits"), "removal")

@@ -212,7 +212,8 @@ int ph_account_restore_settings(const struct ph_account_job *job, const json_t *
     run.value = out_skipped;
     for (size_t at = 0; select_next(&run, &at, &steps);) {
         const json_t *value = json_object_get(shown, run.member.name);
-        if (run.member.restore == PH_RESTORE_SETTING && value != NULL && !json_is_null(value)) {
+        if (run.member.restore == PH_RESTORE_SETTING && !run.member.kind->is_rule && value != NULL &&
+            !json_is_null(value)) {
             PH_TRY(apply_plan(&run, steps.restore(&run, value)));
         }
     }

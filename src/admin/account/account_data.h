@@ -38,7 +38,7 @@ struct ph_account_job {
 int ph_account_show(const struct ph_account_job *job, json_t *out) PH_MUST_USE;
 /* Sets *OUT_VALUE to a new reference to the member of one KIND, which has such a member. */
 int ph_account_show_kind(const struct ph_account_job *job, int kind, json_t **out_value) PH_MUST_USE;
-/* Gives a user who was added again the settings in SHOWN. Credentials, grants and mappings are not restored.
+/* Gives a user who was added again the settings in SHOWN. Credentials, rules and mappings are not restored.
  * The array OUT_SKIPPED gets a text for each setting that is no longer valid. */
 int ph_account_restore_settings(const struct ph_account_job *job, const json_t *shown,
                                 json_t *out_skipped) PH_MUST_USE;

@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The steps for policy rules. A member is a kind of rule, and the part of it that names the user. */
-#include "account/customers.h"
-#include "account/domain_settings.h"
-#include "account/domain_tenure.h"
 #include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/account/rule_cleanup.h"
@@ -68,60 +65,4 @@ static int remove_rules(struct ph_kind_run *run)
     return ph_rules_drop(&s.job, s.type->kind, s.part, find_rules(run, &s));
 }
 
-static struct ph_bytes member(const struct selection *s, const json_t *item, enum ph_rule_part part)
-{
-    return ph_kind_text(json_is_string(item) ? item : json_object_get(item, s->type->fields[part].name));
-}
-
-static int restore_rule(const struct selection *s, const json_t *item)
-{
-    const bool is_subject = s->part == PH_RULE_SUBJECT;
-    const enum ph_rule_part other = is_subject ? PH_RULE_KEY : PH_RULE_SUBJECT;
-    struct ph_accounts *accounts = s->job.admin->accounts;
-    struct ph_rule rule = {s->account, s->account, PH_BYTES(PH_RULE_YES),
-                           .author = ph_author_parse(ph_kind_text(json_object_get(item, "author")))};
-
-    PH_TRY(ph_rule_parse(&s->job, &s->type->fields[other], member(s, item, other),
-                         is_subject ? &rule.key : &rule.subject));
-    if (s->type->parse_value != NULL) {
-        PH_TRY(s->type->parse_value(&s->job, member(s, item, PH_RULE_VALUE), &rule));
-    }
-    /* The backup has only the name of a journal, which must not lead to another person. */
-    const struct ph_bytes journal = ph_rule_name_of(&s->job, rule.value);
-    const struct ph_bytes base =
-        ph_policy_base_address(journal, s->job.admin->subaddress_separator, s->job.arena);
-    if (ph_name_held_since_us(accounts, journal) > 0 || ph_name_held_since_us(accounts, base) > 0) {
-        return ph_fail(s->job.err, PH_EDENIED, "the address has had another holder");
-    }
-    const struct ph_bytes own = ph_domain_of(ph_rule_name_of(&s->job, s->account));
-    const struct ph_bytes named = ph_domain_of(journal);
-    if (named.len > 0 && !ph_domains_have_same_customer(accounts, own, named) &&
-        (ph_domain_tenure_start_us(accounts, named) > 0 ||
-         (ph_domain_tenure_start_us(accounts, own) > 0 && ph_domain_check(accounts, named, NULL) == PH_OK))) {
-        return ph_fail(s->job.err, PH_EDENIED,
-                       "the address is another customer's, and one of the domains has changed hands");
-    }
-    return ph_rule_set(accounts, s->type->kind, &rule, s->job.err);
-}
-
-/* A rule that is no longer valid is skipped, and noted in the value of RUN. */
-static int restore_rules(struct ph_kind_run *run, const json_t *items)
-{
-    const struct selection s = selection_of(run);
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
-        const json_t *item = json_array_get(items, i);
-        result = restore_rule(&s, item);
-        if (result == PH_EINVALID || result == PH_ENOTFOUND || result == PH_EDENIED) {
-            const struct ph_bytes name =
-                member(&s, item, s.part == PH_RULE_SUBJECT ? PH_RULE_KEY : PH_RULE_SUBJECT);
-            json_array_append_new(run->value, ph_json_cstring(ph_arena_printf(
-                                                  run->arena, "%s %s: %s", run->member.name,
-                                                  ph_arena_strdup(run->arena, name), run->err->text)));
-            result = PH_OK;
-        }
-    }
-    return result;
-}
-
-const struct ph_kind_steps ph_rule_steps = {0, list_rules, remove_rules, restore_rules};
+const struct ph_kind_steps ph_rule_steps = {0, list_rules, remove_rules};

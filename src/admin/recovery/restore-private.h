@@ -140,6 +140,8 @@ int ph_restore_check_link(struct ph_restore *r, struct ph_restore_item *item, un
 int ph_restore_domain(struct ph_restore *r) PH_MUST_USE;
 /* Adds the account that NAME means to the run, and its login to the live store. With --user, NAME is as the user typed it. */
 int ph_restore_login(struct ph_restore *r, const char *name) PH_MUST_USE;
+/* Restores the rules of the domain, or only those that are settings of one account. */
+int ph_restore_rules(struct ph_restore *r, struct ph_restore_account *only) PH_MUST_USE;
 int ph_restore_settings(struct ph_restore *r, struct ph_restore_account *account) PH_MUST_USE;
 int ph_restore_mail(struct ph_restore *r, struct ph_restore_account *account) PH_MUST_USE;
 int ph_restore_mailbox_settings(struct ph_restore *r, struct ph_restore_account *account) PH_MUST_USE;

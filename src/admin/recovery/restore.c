@@ -182,6 +182,7 @@ static int run(struct ph_restore *r)
     PH_TRY(r->options->store == NULL ? PH_OK : ph_restore_locate(r, "store", r->options->store, &site));
     r->is_foreign = ph_json_flag(site, "is_foreign");
     PH_TRY(r->domain != NULL ? ph_restore_domain(r) : ph_restore_login(r, r->options->user));
+    PH_TRY(r->domain == NULL ? for_each_account(r, ph_restore_rules, true) : PH_OK);
     PH_TRY(for_each_account(r, ph_restore_settings, true));
     PH_TRY(for_each_account(r, ph_restore_mail, false));
     PH_TRY(for_each_account(r, ph_restore_mailbox_settings, true));

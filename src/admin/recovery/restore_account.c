@@ -73,37 +73,6 @@ static int find_destination(struct run *run, const char *name, bool is_present)
 
 /* ---- The login ---- */
 
-/* Takes the rules that were removed since out of SETTINGS. A restore of the domain reports them later. */
-static int drop_removed_rules(struct run *run, json_t *settings)
-{
-    struct ph_restore *r = run->r;
-    struct ph_account_member member;
-    for (size_t at = 0; ph_account_next_member(&at, &member);) {
-        json_t *list = member.kind->is_rule && member.restore == PH_RESTORE_SETTING
-                           ? json_object_get(settings, member.name)
-                           : NULL;
-        for (size_t i = json_array_size(list); i-- > 0;) {
-            const struct ph_rule_type *type = ph_rule_type_of((enum ph_account_state)member.kind->id);
-            const json_t *one = json_array_get(list, i);
-            struct ph_restore_item item = {member.kind->id};
-            for (unsigned part = 0; part < PH_RULE_PARTS && type->fields[part].name != NULL; part++) {
-                item.names[part] =
-                    json_is_string(one) ? json_string_value(one) : ph_json_text(one, type->fields[part].name);
-            }
-            item.names[member.part] = run->a->backup_user;
-            item.live[member.part] = ph_json_text(run->found, "address");
-            PH_TRY(ph_restore_compare(r, &item));
-            if (item.reason != NULL && r->domain == NULL) {
-                ph_restore_skip(r, run->a->user,
-                                ph_restore_text(r, "%s %s %s", type->command, item.names[0], item.names[1]),
-                                item.reason);
-            }
-            (void)(item.reason != NULL ? json_array_remove(list, i) : 0);
-        }
-    }
-    return PH_OK;
-}
-
 static bool differs(const json_t *then, const json_t *last, const char *name)
 {
     return !json_equal(json_object_get(then, name), json_object_get(last, name));
@@ -179,7 +148,7 @@ static void report_omissions(struct ph_restore *r, const struct ph_restore_accou
         ph_restore_skip(r, a->user, "secret of the second factor",
                         "the user cannot sign in before `second-factor reset`");
     }
-    for (size_t i = 0; r->domain == NULL && i < json_array_size(skipped); i++) {
+    for (size_t i = 0; i < json_array_size(skipped); i++) {
         ph_restore_skip(r, a->user, json_string_value(json_array_get(skipped, i)), NULL);
     }
 }
@@ -200,7 +169,6 @@ static int add_login(struct run *run)
     a->last = json_object_get(run->found, a->is_copy ? "state" : "last");
     a->last = a->is_copy || (uint64_t)ph_json_number(a->last, "time") > r->options->as_of_us ? a->last : NULL;
     PH_TRY(ph_store_user_get(r->backup->db, a->id, &r->arena, &row, r->err));
-    PH_TRY(drop_removed_rules(run, settings));
     PH_TRY(a->last != NULL ? keep_revocations(run, keeps_id, &row, settings) : PH_OK);
     ph_user_record_put(&row, &record);
     json_t *arguments =

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * `restore --domain`: the domain, its logins, and then its items. Rules precede mappings, so that a restored group is never open to
- * senders whom it excluded.
+ * senders whom it excluded. `restore --user` uses the same step for the account's rules.
  */
 #include "account/domain_settings.h"
 #include "account/listing.h"
@@ -130,6 +130,11 @@ static int restore_keys(struct ph_restore *r)
 
 /* ---- Rules ---- */
 
+static unsigned owner_of(const struct ph_rule_type *type)
+{
+    return ph_record_kind((int)type->kind)->owner == PH_OWNER_RULE_KEY ? PH_RULE_KEY : PH_RULE_SUBJECT;
+}
+
 /* Sets *TERM to what means the same people in the live store as the part of RULE, or gives ITEM a reason. */
 static int follow_term(struct ph_restore *r, const struct ph_rule *rule, enum ph_rule_part part,
                        struct ph_restore_item *item, const char **term)
@@ -137,8 +142,6 @@ static int follow_term(struct ph_restore *r, const struct ph_rule *rule, enum ph
     const struct ph_rule_type *type = ph_rule_type_of((enum ph_account_state)item->kind);
     const struct ph_bytes stored = ph_rule_term(rule, part);
     const struct ph_bytes reference = ph_term_id(stored).text;
-    const unsigned owner =
-        ph_record_kind(item->kind)->owner == PH_OWNER_RULE_KEY ? PH_RULE_KEY : PH_RULE_SUBJECT;
     struct ph_restore_party *party = NULL;
     if (ph_rule_is_removed(&(struct ph_rule_job){r->backup, &r->arena, r->err}, stored)) {
         item->reason = ph_restore_text(r, "%s was removed before the backup", item->names[part]);
@@ -151,7 +154,14 @@ static int follow_term(struct ph_restore *r, const struct ph_rule *rule, enum ph
     item->reason = party->is_unused && part == PH_RULE_SUBJECT ? NULL : ph_restore_objection(r, party);
     item->live[part] = party->is_unused && part == PH_RULE_SUBJECT ? NULL : party->address;
     const struct ph_id id = ph_reference_id(reference, &r->arena);
-    if (!ph_bytes_eq(id.text, reference)) { /* a journal with a subaddress */
+    json_t *journal = NULL; /* it may be outside a partial backup */
+    PH_TRY(part == PH_RULE_VALUE && item->reason != NULL && !r->is_foreign && !party->is_gone
+               ? ph_restore_locate(r, "key", ph_arena_strdup(&r->arena, id.text), &journal)
+               : PH_OK);
+    if (ph_json_flag(journal, "is_user")) {
+        item->reason = NULL;
+        item->live[part] = ph_json_text(journal, "address");
+    } else if (!ph_bytes_eq(id.text, reference)) { /* a journal with a subaddress */
         const bool is_kept = party->base != NULL && ph_bytes_eq(ph_bytes_str(party->base->key), id.text);
         item->reason = item->reason != NULL || is_kept
                            ? item->reason
@@ -159,12 +169,12 @@ static int follow_term(struct ph_restore *r, const struct ph_rule *rule, enum ph
     } else if (ph_id_is_set(id) && party->key != NULL) {
         *term = ph_restore_text(r, "%.*s%s", (int)(stored.len - reference.len), *term, party->key);
     }
-    return ph_restore_check_link(r, item, owner, part);
+    return ph_restore_check_link(r, item, owner_of(type), part);
 }
 
 /* A group without posters is open to all, so in a second round, one whose posters are all gone gets a poster that matches no sender. */
-static int restore_rule(struct ph_restore *r, const struct ph_rule_type *type, const struct ph_rule *rule,
-                        bool closes_groups)
+static int restore_rule(struct ph_restore *r, const char *where, const struct ph_rule_type *type,
+                        const struct ph_rule *rule, bool closes_groups)
 {
     const struct ph_rule_job job = {r->backup, &r->arena, r->err};
     struct ph_restore_item item = {(int)type->kind};
@@ -201,28 +211,31 @@ static int restore_rule(struct ph_restore *r, const struct ph_rule_type *type, c
         item.reason = "a restore adds no deputy; see `posthouse deputy list`";
     }
     json_t *arguments =
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:s}", "type", "rule", "domain", r->domain, "name",
-                  type->command, "subject", terms[PH_RULE_SUBJECT], "key", terms[PH_RULE_KEY], "value",
-                  terms[PH_RULE_VALUE], "if_first", closes_groups, "author", ph_author_name(rule->author));
-    ph_restore_import(r, closes_groups ? NULL : &item,
-                      (struct ph_restore_change){r->domain, what, arguments});
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:s}", "type", "rule", "name", type->command, "subject",
+                  terms[PH_RULE_SUBJECT], "key", terms[PH_RULE_KEY], "value", terms[PH_RULE_VALUE],
+                  "if_first", closes_groups, "author", ph_author_name(rule->author));
+    ph_restore_import(r, closes_groups ? NULL : &item, (struct ph_restore_change){where, what, arguments});
     group->has_poster |= item.reason == NULL;
     return PH_OK;
 }
 
-static int restore_rules(struct ph_restore *r)
+int ph_restore_rules(struct ph_restore *r, struct ph_restore_account *only)
 {
     struct ph_accounts *accounts = r->backup->accounts;
     for (size_t i = 0; i <= PH_RULE_TYPE_COUNT; i++) {
         const struct ph_rule_type *type =
             i < PH_RULE_TYPE_COUNT ? &ph_rule_types[i] : ph_rule_type_of(PH_RULE_POSTER);
+        const bool is_setting = type->fields[owner_of(type)].restore == PH_RESTORE_SETTING;
         for (const struct ph_rule *rule = ph_rules_of(accounts, type->kind, PH_BYTES(""), &r->arena);
              rule != NULL; rule = rule->next) {
-            const char *owner = ph_arena_strdup(
-                &r->arena, ph_term_name(accounts, ph_rule_owner(type->kind, rule), &r->arena));
-            PH_TRY(strchr(owner, '@') != NULL && ph_restore_is_in_domain(r, owner)
-                       ? restore_rule(r, type, rule, i == PH_RULE_TYPE_COUNT)
-                       : PH_OK);
+            const struct ph_bytes owner = ph_rule_owner(type->kind, rule);
+            const bool is_wanted = only != NULL
+                                       ? is_setting && ph_id_eq(ph_term_id(owner), only->id)
+                                       : ph_bytes_eq(ph_domain_of(ph_term_name(accounts, owner, &r->arena)),
+                                                     ph_bytes_str(r->domain));
+            PH_TRY(is_wanted ? restore_rule(r, only != NULL ? only->user : r->domain, type, rule,
+                                            i == PH_RULE_TYPE_COUNT)
+                             : PH_OK);
         }
     }
     return PH_OK;
@@ -338,7 +351,7 @@ int ph_restore_domain(struct ph_restore *r)
     PH_TRY(restore_quota(r));
     PH_TRY(restore_keys(r));
     PH_TRY(plan_mappings(&m));
-    PH_TRY(restore_rules(r));
+    PH_TRY(ph_restore_rules(r, NULL));
     for (size_t i = 0; i < m.missing.count; i++) {
         restore_mapping(r, &m.missing.items[i]);
     }
