@@ -39,7 +39,8 @@ def undelete(server):
 
 
 @pytest.mark.parametrize("is_held", [False, True], ids=["free", "held"])
-@pytest.mark.parametrize("ways", ["backup since ids maildir mbox", "since mbox backup maildir", "maildir ids backup", "mbox ids since backup"])
+@pytest.mark.parametrize("ways", ["backup since ids maildir mbox", "since mbox backup maildir", "maildir ids backup",
+                                  "mbox ids since backup"])
 def test_deleted_mail_comes_back_once(server, tmp_path, ways, is_held):
     check_ways_back(server, tmp_path, ways.split(), is_held)
 

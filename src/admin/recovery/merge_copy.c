@@ -46,15 +46,18 @@ static void free_digest(EVP_MD_CTX **digest)
     EVP_MD_CTX_free(*digest);
 }
 
-static int read_content(struct copying *c, struct ph_message_reader *reader, uint8_t *out_digest,
+static int read_content(struct copying *c, const struct ph_uuid *id, uint8_t *out_digest,
                         struct ph_error *err)
 {
+    struct ph_mailboxes *mailboxes = c->merge->source->mailboxes;
+    PH_LOCAL(ph_message_close) struct ph_message_reader reader = {0};
+    PH_TRY(ph_message_open(mailboxes, &administrator, &c->folder->from, id, &reader, err));
     PH_LOCAL(free_digest) EVP_MD_CTX *digest = EVP_MD_CTX_new();
     bool is_hashed = digest != NULL && EVP_DigestInit_ex(digest, EVP_sha256(), NULL) == 1;
     ph_spool_clear(&c->content);
     do {
         ph_buf_clear(&c->piece);
-        PH_TRY(ph_message_read(c->merge->source->mailboxes, reader, PIECE_BYTES, &c->piece, err));
+        PH_TRY(ph_message_read(mailboxes, &reader, PIECE_BYTES, &c->piece, err));
         PH_TRY(ph_spool_write(&c->content, ph_buf_view(&c->piece), err));
         is_hashed = is_hashed && EVP_DigestUpdate(digest, c->piece.ptr, c->piece.len) == 1;
     } while (c->piece.len > 0);
@@ -89,11 +92,7 @@ static int read_message(struct copying *c, const struct ph_uuid *id, struct ph_s
         ph_uuid_format(id, text);
         out->kept.uidl = ph_bytes_str(text);
     }
-    struct ph_message_reader reader;
-    PH_TRY(ph_message_open(source->mailboxes, &administrator, from, id, &reader, err));
-    const int read = read_content(c, &reader, out->digest, err);
-    ph_message_close(&reader);
-    return read;
+    return read_content(c, id, out->digest, err);
 }
 
 /* ---- Writing ---- */

@@ -26,7 +26,7 @@ struct search {
     struct ph_uuid *ids;
     struct ph_bytes *origins; /* the mailbox of each; NULL: any */
     size_t id_count;
-    struct ph_returned returned;
+    const struct ph_returned *returned;
 };
 
 static bool has_argument(const struct ph_operation *op, const char *key)
@@ -167,7 +167,7 @@ static int take_origins(struct ph_operation *op, size_t count, struct ph_bytes *
 static bool is_missing(const struct ph_vault_item *item, const void *ctx)
 {
     const struct search *search = ctx;
-    return is_selected(item, search) && !ph_returned_has(&search->returned, item);
+    return is_selected(item, search) && !ph_returned_has(search->returned, item);
 }
 
 static int restore(struct ph_operation *op, struct ph_id user, struct search *search, struct ph_bytes to)
@@ -175,10 +175,12 @@ static int restore(struct ph_operation *op, struct ph_id user, struct search *se
     struct ph_mailboxes *mailboxes = op->admin->mailboxes;
     const size_t count = search->id_count;
     size_t restored = 0;
-    PH_TRY(ph_returned_find(mailboxes, user, is_selected, search, &search->returned, op->err));
-    size_t present = search->returned.count;
+    PH_LOCAL(ph_returned_fini) struct ph_returned returned = {0};
+    search->returned = &returned;
+    PH_TRY(ph_returned_find(mailboxes, user, is_selected, search, &returned, op->err));
+    size_t present = returned.count;
     for (size_t i = 0; i < count; i++) {
-        present += ph_returned_has_left(&search->returned, &search->ids[i]) ? 1 : 0;
+        present += ph_returned_has_left(&returned, &search->ids[i]) ? 1 : 0;
     }
     const int result = ph_vault_restore(mailboxes, op->request->by, user, is_missing, search, count > 0, to,
                                         &restored, op->err);
@@ -198,7 +200,7 @@ static int restore(struct ph_operation *op, struct ph_id user, struct search *se
         return ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages are no longer in the vault",
                        count - restored - present, count);
     }
-    if (restored + present == 0 && search->returned.newest_us <= search->range.since_us) {
+    if (restored + present == 0 && returned.newest_us <= search->range.since_us) {
         return ph_fail(op->err, PH_ENOTFOUND, "no deleted message matches");
     }
     if (restored + present == 0) {
@@ -219,12 +221,7 @@ static int read_and_restore(struct ph_operation *op, bool has_ids)
     PH_TRY(ph_op_mailbox_name(op, has_ids && !has_argument(op, "into") ? "mailbox" : "into", "", &to));
     PH_TRY(has_ids ? ph_op_ids(op, "id", IDS_MAX, &search.ids, &search.id_count) : PH_OK);
     PH_TRY(has_ids ? take_origins(op, search.id_count, &search.origins) : PH_OK);
-    if (op->is_rehearsal) {
-        return PH_OK;
-    }
-    const int result = restore(op, user, &search, to);
-    ph_returned_fini(&search.returned);
-    return result;
+    return op->is_rehearsal ? PH_OK : restore(op, user, &search, to);
 }
 
 int ph_op_deleted_restore(struct ph_operation *op)
