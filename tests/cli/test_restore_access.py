@@ -236,9 +236,10 @@ def test_newer_mail_and_users_survive_a_series_of_restores(site):
     report = restore(site, MAIL)["newer_mail"]
     assert (report["messages"], sorted(report["users"])) == (2, [BOB, late])
     assert site.receive(ANN, "three") == 250
-    restore(site, *ROLLBACK)
+    replaced = restore(site, *ROLLBACK)["previous_store"]
     assert site.receive(ANN, "four") == 250
     assert site.inbox(ANN) == ["four", "one"]
+    site.run("mirror", "recover", replaced)
     restore(site, MAIL)
     assert (site.inbox(ANN), site.inbox(late)) == (["four", "one", "three", "two"], ["hello"])
     assert works(site, BOB)

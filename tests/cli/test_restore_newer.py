@@ -276,6 +276,16 @@ def test_no_access_returns_through_a_rollback_and_a_newer_backup(site):
         assert site.inbox(AL) == ["after the rollback"]
 
 
+def test_what_a_rollback_has_dropped_stays_away(site):
+    backup(site)
+    stolen = site.app_password(AL)
+    assert site.receive(AL, "dropped") == 250
+    restore(site, *ROLLBACK)
+    for _ in range(2):
+        assert restore(site)["access_is_complete"]
+        assert (site.login(AL, stolen) == logins.OK, site.inbox(AL)) == (False, [])
+
+
 def test_a_restored_store_continues_the_replaced_one(site):
     first = backup(site)
     site.add(CY)

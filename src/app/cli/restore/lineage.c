@@ -40,7 +40,7 @@ static struct ph_db *db_of(const struct ph_side_store *store)
 
 /* ---- The record of a restore ---- */
 
-/* The last two times are optional. */
+/* Only the first two times are required. */
 static int read_record(struct ph_db *db, struct ph_restore_record *out, struct ph_error *err)
 {
     PH_LOCAL_ARENA(arena);
@@ -55,6 +55,7 @@ static int read_record(struct ph_db *db, struct ph_restore_record *out, struct p
         !ph_bytes_to_u64(ph_bytes_next_word(&row.state), &out->backup_since_us)) {
         out->since_us = out->restored_us;
     }
+    out->is_rollback = ph_bytes_eq(ph_bytes_next_word(&row.state), PH_BYTES("rollback"));
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -88,13 +89,15 @@ int ph_lineage_record(const struct ph_lineage *lineage, struct ph_db *db,
         r = continued->record;
     } else {
         const uint64_t since_us = read_record(db, &r, &(struct ph_error){0}) == PH_OK ? r.since_us : now_us;
-        r = (struct ph_restore_record){now_us, now_us, since_us, backup_time_us(lineage)};
+        r = (struct ph_restore_record){now_us, now_us, since_us, backup_time_us(lineage),
+                                       ph_cli_has(lineage->end->call, PH_CLI_ROLLBACK)};
     }
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
-    const char *times = ph_arena_printf(&arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64, now_us,
-                                        r.backup_us, r.since_us, r.backup_since_us);
+    const char *times =
+        ph_arena_printf(&arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "%s", now_us, r.backup_us,
+                        r.since_us, r.backup_since_us, r.is_rollback ? " rollback" : "");
     ph_store_task_progress_put(&plan, PH_BYTES(RECORD_NAME),
                                &(struct ph_task_progress){PH_BYTES(""), ph_bytes_str(times)},
                                (int64_t)(now_us / 1000));
@@ -302,6 +305,21 @@ static int skip_store(struct ph_lineage *l, const char *directory, int result, c
     return PH_OK;
 }
 
+static bool comes_from(const struct ph_restore_record *record, uint64_t backup_us)
+{
+    return backup_us != 0 && record->backup_since_us <= backup_us && backup_us <= record->backup_us;
+}
+
+/* Reports whether no older store is needed. The one that a damaged store continues is still worth reading. */
+static bool ends_search(const struct ph_replaced_store *one, uint64_t backup_us)
+{
+    const struct ph_restore_record *record = &one->record;
+    const bool continues =
+        record->since_us <= backup_us || (record->is_rollback && comes_from(record, backup_us));
+    return record->restored_us <= backup_us ||
+           (continues && one->is_same && (one->is_whole || record->since_us == record->restored_us));
+}
+
 int ph_lineage_open(struct ph_lineage *lineage, const struct ph_side_store *backup, struct ph_error *err)
 {
     const uint64_t backup_us = backup_time_us(lineage);
@@ -331,16 +349,12 @@ int ph_lineage_open(struct ph_lineage *lineage, const struct ph_side_store *back
         ph_array_push(&lineage->stores, one);
         last = one;
         of_last = k;
-        /* The store that a damaged one continues is still worth reading. */
-        if (one->record.restored_us <= backup_us ||
-            (one->record.since_us <= backup_us && one->is_whole && k.is_same)) {
+        if (ends_search(one, backup_us)) {
             make_origin(lineage, one, &k);
             return PH_OK;
         }
     }
-    if (last != NULL &&
-        (last->record.since_us <= backup_us || (backup_us != 0 && last->record.backup_us >= backup_us &&
-                                                last->record.backup_since_us <= backup_us))) {
+    if (last != NULL && (last->record.since_us <= backup_us || comes_from(&last->record, backup_us))) {
         make_origin(lineage, last, &of_last);
     }
     return PH_OK;

@@ -19,6 +19,7 @@ struct ph_restore_record {
     /* It also continues those between these two. */
     uint64_t backup_since_us;
     uint64_t backup_us;
+    bool is_rollback; /* no restore of one of those brings back what it has dropped */
 };
 
 struct ph_replaced_store {
