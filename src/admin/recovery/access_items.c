@@ -6,9 +6,7 @@
 #include <stdlib.h>
 
 #include "account/domain_settings.h"
-#include "account/domain_tenure.h"
 #include "account/epoch.h"
-#include "account/holds.h"
 #include "account/listing.h"
 #include "account/records.h"
 #include "account/subject.h"
@@ -59,7 +57,7 @@ const struct ph_record_access *ph_access_of(const struct ph_record_kind *kind)
     return kind->is_rule ? &ph_rule_type_of((enum ph_account_state)kind->id)->access : &kind->access;
 }
 
-/* The SUBJECT of a user is "u:" and the user's id, and that of a domain starts with "@". */
+/* The SUBJECT of a user is "u:" and the user's id. */
 static const char *id_of(struct ph_arena *arena, int kind, const char *subject)
 {
     return ph_arena_printf(arena, "%s %s", ph_record_kind(kind)->name, subject);
@@ -116,12 +114,9 @@ static const char *subject_of_party(const struct reading *r, struct ph_id id, co
                : ph_arena_printf(r->arena, "%s %.*s", subject_of(r, id), (int)tag, at - tag);
 }
 
-/* Returns the id of the user or the domain that SUBJECT is, or NULL. */
+/* Returns the id of the user that SUBJECT is, or NULL. */
 static const char *owner_of(const struct reading *r, const char *subject)
 {
-    if (subject[0] == '@') {
-        return id_of(r->arena, PH_RECORD_DOMAINS, subject);
-    }
     return strncmp(subject, "u:", 2) == 0 ? id_of(r->arena, PH_RECORD_USER, subject) : NULL;
 }
 
@@ -210,54 +205,23 @@ static int list_users(struct reading *r)
 /* Returns one of the parts of a state's name as a subject. */
 static const char *subject_of_term(const struct reading *r, struct ph_bytes term)
 {
-    if (r->kind->owner == PH_OWNER_ID) {
-        return subject_of(r, ph_id_stored(term));
-    }
-    return ph_bytes_starts(term, PH_BYTES("u:")) ? subject_of(r, ph_term_id(term)) : text_of(r, term);
+    return r->kind->is_rule ? text_of(r, term) : subject_of(r, ph_id_stored(term));
 }
 
 static const char *name_of_term(const struct reading *r, struct ph_bytes term)
 {
     const struct ph_rule_job job = {r->admin, r->arena, r->err};
-    if (r->kind->owner == PH_OWNER_ID) {
-        term = ph_id_address(r->states, ph_id_stored(term));
-    } else if (r->kind->is_rule) {
-        term = ph_rule_name_of(&job, term);
-    } else if (r->kind->owner == PH_OWNER_SUBJECT || ph_bytes_starts(term, PH_BYTES("@"))) {
-        term = ph_hold_name(r->states, term);
-    }
-    return text_of(r, term);
-}
-
-/* Returns the VALUE of a role or a token without the domains that have ended, or nothing if all have. IDS is the end of VALUE. */
-static struct ph_bytes without_ended_domains(const struct reading *r, struct ph_bytes value,
-                                             struct ph_bytes ids)
-{
-    const struct ph_bytes names = ph_domain_names(r->admin->accounts, ids, r->arena);
-    if (ph_bytes_eq(names, PH_NO_DOMAINS)) {
-        return PH_BYTES("");
-    }
-    return ph_bytes_str(ph_arena_printf(
-        r->arena, "%s%s", ph_arena_strdup(r->arena, ph_bytes_first(value, value.len - ids.len)),
-        ph_arena_strdup(r->arena, ph_domain_ids(r->admin->accounts, names, r->arena))));
-}
-
-static struct ph_bytes value_of_state(const struct reading *r, struct ph_bytes value)
-{
-    struct ph_bytes ids = value;
-    (void)ph_bytes_next_word(&ids);
-    return r->kind->id == PH_RULE_ADMINISTRATOR ? without_ended_domains(r, value, ids) : value;
+    return text_of(r, r->kind->is_rule ? ph_rule_name_of(&job, term)
+                                       : ph_id_address(r->states, ph_id_stored(term)));
 }
 
 static bool has_ended(const struct reading *r, struct ph_bytes subject, struct ph_bytes value)
 {
     uint64_t until_ms = 0;
-    if ((r->kind->id == PH_RULE_SUPPORT || r->kind->id == PH_RULE_ADMINISTRATOR) &&
-        !ph_epoch_allows(r->states, ph_id_stored(subject), r->kind->id, value)) {
-        return true;
-    }
-    return r->kind->id == PH_RULE_SUPPORT && ph_bytes_to_u64(ph_bytes_next_word(&value), &until_ms) &&
-           until_ms <= ph_real_us(r->admin->clock) / 1000;
+    return r->kind->id == PH_RULE_SUPPORT &&
+           (!ph_epoch_allows(r->states, ph_id_stored(subject), r->kind->id, value) ||
+            (ph_bytes_to_u64(ph_bytes_next_word(&value), &until_ms) &&
+             until_ms <= ph_real_us(r->admin->clock) / 1000));
 }
 
 /* Notes the states of the current kind. For one user, those are the ones about the account, its address, its domain and the site. */
@@ -330,7 +294,6 @@ static void complete_rule(const struct reading *r, struct ph_rule rule, struct p
 /* The places are the two parts of the state's name. */
 static int list_states(struct reading *r)
 {
-    const bool is_hold = r->kind->id == PH_RULE_HOLD;
     note_states(r);
     PH_TRY(r->kind->id == PH_RULE_SEND_AS && ph_id_is_set(r->job->user) ? note_states_of_aliases(r) : PH_OK);
     for (size_t i = 0; i < r->rows.count; i++) {
@@ -340,21 +303,18 @@ static int list_states(struct reading *r)
         const char *subject = subject_of_term(r, first);
         const char *other = first.len < row->key.len ? subject_of_term(r, second) : NULL;
         const char *name = name_of_term(r, first);
-        const struct ph_bytes value = value_of_state(r, row->value);
-        if (value.len == 0 || has_ended(r, first, row->value)) {
+        if (has_ended(r, first, row->value)) {
             continue;
         }
-        struct ph_access_item *item =
-            add(r, r->kind->id, other == NULL ? subject : ph_arena_printf(r->arena, "%s\t%s", subject, other),
-                second.len == 0 || is_hold
-                    ? name
-                    : ph_arena_printf(r->arena, "%s for %s", name, name_of_term(r, second)));
+        struct ph_access_item *item = add(
+            r, r->kind->id, other == NULL ? subject : ph_arena_printf(r->arena, "%s\t%s", subject, other),
+            second.len == 0 ? name : ph_arena_printf(r->arena, "%s for %s", name, name_of_term(r, second)));
         item->owner = owner_of(r, subject);
-        item->value = value;
+        item->value = row->value;
         item->place[0] = subject;
         item->place[1] = other;
         item->of = name;
-        item->party = second.len == 0 || is_hold ? NULL : name_of_term(r, second);
+        item->party = second.len == 0 ? NULL : name_of_term(r, second);
         if (r->kind->is_rule) {
             complete_rule(
                 r,
@@ -382,8 +342,6 @@ static int list_links(struct reading *r)
             add_own(r, text_of(r, ph_bytes_from(link->name, tab + 1)), text_of(r, link->address));
         ph_rfc3339_format((int64_t)link->until_ms, 0, until);
         item->detail = ph_arena_printf(r->arena, "made by %s, until %s", text_of(r, link->maker), until);
-        item->place[0] = subject_of_term(r, ph_bytes_first(link->name, tab));
-        item->place[1] = ph_arena_printf(r->arena, "u:%s", text_of(r, ph_bytes_from(link->name, tab + 1)));
     }
     return PH_OK;
 }
@@ -399,9 +357,7 @@ static int add_entry(const struct ph_record_entry *entry, void *ctx)
         return PH_OK;
     }
     if (ignored == NULL || !ph_bytes_starts(entry->key, ph_bytes_str(ignored))) {
-        struct ph_access_item *item = add_own(r, text_of(r, entry->key), address_of(r, r->user));
-        item->value = ph_arena_bytes(r->arena, entry->value);
-        item->place[0] = text_of(r, entry->key);
+        (void)add_own(r, text_of(r, entry->key), address_of(r, r->user));
     }
     return PH_OK;
 }
@@ -418,19 +374,16 @@ static int list_subject(struct reading *r)
     PH_TRY(ph_subject_get(r->admin->accounts, r->user, r->arena, &bound, r->err));
     if (bound.subject.len > 0) {
         struct ph_access_item *item = add_own(r, "", address_of(r, r->user));
-        item->value = ph_arena_bytes(r->arena, bound.subject);
         item->detail = text_of(r, bound.subject);
-        item->place[0] = text_of(r, bound.issuer);
     }
     return PH_OK;
 }
 
-/* The scopes of a user's token are the user's id. Those of another one change only when it loses a domain. */
+/* The scopes of a user's token are the user's id. */
 static int add_token(const struct ph_admin_token_row *row, void *ctx)
 {
     struct reading *r = ctx;
     const struct ph_id user = ph_id_copy(r->arena, ph_token_user(row->scopes));
-    struct ph_bytes scopes = row->scopes;
     if ((row->expires_ms != 0 && row->expires_ms <= (int64_t)(ph_real_us(r->admin->clock) / 1000)) ||
         ph_token_check_owner(r->admin->accounts, row, NULL) != PH_OK) {
         return PH_OK;
@@ -440,8 +393,6 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
         item->of = address_of(r, user);
         item->owner = owner_of(r, subject_of(r, user));
         item->detail = item->name;
-    } else {
-        item->value = without_ended_domains(r, row->scopes, ph_token_split_domains(&scopes));
     }
     return PH_OK;
 }
@@ -461,7 +412,7 @@ static int add_app_password(const struct ph_app_password_row *row, void *ctx)
     const char *name = text_of(r, row->name);
     struct ph_access_item *item =
         add_own(r, hex_of(r, row->hash), ph_arena_printf(r->arena, "%s of %s", name, address_of(r, r->user)));
-    item->place[0] = item->detail = name;
+    item->detail = name;
     return PH_OK;
 }
 
@@ -646,8 +597,6 @@ static int list_kind(struct reading *r)
         bool is_per_user;
     } listers[] = {
         {PH_RECORD_USER, list_nothing},
-        {PH_ACCOUNT_NAME, list_nothing},
-        {PH_RECORD_DOMAINS, list_nothing},
         {PH_RECORD_TOKENS, list_tokens},
         {PH_RECORD_FORWARDS, list_mappings},
         {PH_RECORD_ALIASES, list_nothing},
@@ -683,10 +632,8 @@ static int list_kind(struct reading *r)
 static bool is_listed(const struct reading *r)
 {
     const struct ph_record_access *access = ph_access_of(r->kind);
-    if (ph_id_is_set(r->job->user)) {
-        return (access->effect & (PH_GRANTS | PH_IS_INDIRECT)) == PH_GRANTS || access->granting_key != NULL;
-    }
-    return access->effect != 0 || r->kind->is_rule;
+    return (access->effect & (PH_GRANTS | PH_IS_INDIRECT)) == PH_GRANTS || access->granting_key != NULL ||
+           (r->kind->is_rule && !ph_id_is_set(r->job->user));
 }
 
 int ph_access_items_read(const struct ph_access_job *job, struct ph_access_items *items)

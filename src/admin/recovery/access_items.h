@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The records of a store that give or restrict access (the column `access` of account/records.def), as a sorted list. An item's id
+ * The records of a store that give access (the column `access` of account/records.def), and the rules, as a sorted list. An item's id
  * names people by their ids.
  *
  * It is the one answer to who can open an account or get its mail: the commands that show or end access
@@ -19,7 +19,7 @@ struct ph_access_item {
     const char *id;
     const struct ph_record_kind *kind;
     unsigned effect;   /* of enum ph_access_effect; 0: other items only refer to it */
-    const char *owner; /* the id of the item of its user, domain or mailbox; may be NULL */
+    const char *owner; /* the id of the item of its user or mailbox; may be NULL */
     const char *name;  /* for the operator; for a user its address, and for a domain or a mailbox as stored */
     struct ph_bytes value;
     /* These are NULL where they do not apply. */
@@ -27,7 +27,7 @@ struct ph_access_item {
     const char *party;          /* the name that gets the access or the mail; NULL for a credential */
     const char *detail;         /* such as a mailbox, the name of a token, or the terms of a deputy */
     enum ph_rule_author author; /* of a rule */
-    /* What its kind needs to write it. */
+    /* What its kind needs to end it. */
     struct ph_id user; /* of a user, a mailbox or a record of one */
     const char *place[2];
     unsigned number;

@@ -36,9 +36,7 @@ int ph_access_item_revoke(const struct ph_access_job *job, const struct ph_acces
     }
     if (ph_record_is_state(item->kind)) {
         const char *name =
-            item->kind->owner == PH_OWNER_ID
-                ? ph_arena_printf(job->arena, "%s\t%s", stored_of(item->place[0]), stored_of(item->place[1]))
-                : ph_arena_printf(job->arena, "%s\t%s", item->place[0], item->place[1]);
+            ph_arena_printf(job->arena, "%s\t%s", stored_of(item->place[0]), stored_of(item->place[1]));
         return ph_account_state_set(ph_accounts_states(admin->accounts), (enum ph_account_state)kind,
                                     ph_bytes_str(name), PH_BYTES(""), job->err);
     }

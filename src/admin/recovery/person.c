@@ -37,7 +37,6 @@ static int offer(const struct search *s, struct ph_id user, bool needs_entry)
         (entry.len > 0 && s->person->entry.len > 0 ? ph_bytes_eq(entry, s->person->entry) : !needs_entry)) {
         s->match->user = user;
     }
-    s->match->is_taken |= result == PH_OK && !needs_entry;
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -70,7 +69,6 @@ int ph_person_find(const struct ph_admin *admin, const struct ph_person *person,
     struct ph_id namesake = {0};
     *out_match = (struct ph_person_match){0};
     PH_TRY(look_up(&s, person->name, &namesake));
-    out_match->is_taken = ph_id_is_set(namesake);
     if (person->entry.len > 0) {
         PH_TRY(offer(&s, namesake, true));
         PH_TRY(offer_linked(&s));

@@ -18,7 +18,6 @@ struct ph_person {
 
 struct ph_person_match {
     struct ph_id user; /* not set: the person has no account here, and the flags apply */
-    bool is_taken;     /* another person has the address or the id */
     bool is_ended;     /* the id is not current here, which this store need not have known */
     bool is_removed;   /* this store shows that it has ended the id */
 };

@@ -17,6 +17,7 @@ struct ph_recovery_run {
     struct ph_buf baseline;    /* the same with recovery->known */
     struct ph_buf own;         /* the baseline of the old store, if it has one */
     const struct ph_buf *base; /* one of the first and the last: what the old store had before its changes */
+    bool is_damaged;           /* the old store; it may then have lost any row */
     bool has_absences;         /* what the old store lacks of that, it has removed */
     struct ph_buf recovered;   /* keys that the live store has not recorded yet */
     struct ph_account_states *states; /* of the old store */

@@ -121,6 +121,7 @@ static int choose_base(struct ph_recovery_run *run)
         ph_baseline_put(&run->recovered, PH_BASELINE_APPLIED, ph_buf_view(&mark));
     }
     run->base = is_apart && run->own.len > 0 ? &run->own : &run->common;
+    run->is_damaged = ph_evidence_check_kind(ph_db_evidence(run->old.db), PH_PROBLEM_DAMAGE, NULL) != PH_OK;
     run->has_absences = !recovery->lacks_settings && !(is_apart && run->own.len == 0);
     return PH_OK;
 }

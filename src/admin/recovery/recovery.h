@@ -34,7 +34,6 @@ struct ph_recovery_change {
 
 struct ph_recovery {
     const struct ph_admin *old; /* open in this process */
-    struct ph_admin_peer old_peer;
     struct ph_admin_peer live;
     bool lacks_settings; /* OLD has lost rows of accounts or settings to damage */
     bool is_origin; /* of a restore: OLD had all that the backup has, so its own baseline does not count */

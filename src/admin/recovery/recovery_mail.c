@@ -65,7 +65,8 @@ static int merge_account(struct account *a, struct ph_id user)
     merge.user = found.user;
     merge.is_user_missing = found.is_new && recovery->is_dry;
     /* A lost row may have recorded that the address passed to another person. */
-    merge.needs_common_mailbox = recovery->lacks_settings && !found.is_new && !ph_id_eq(user, run->chosen);
+    merge.needs_common_mailbox =
+        recovery->lacks_settings && run->is_damaged && !found.is_new && !ph_id_eq(user, run->chosen);
     const int result = found.user != NULL ? ph_merge_account(&merge, run->err) : PH_EDENIED;
     if (result == PH_EDENIED && (found.user == NULL || merge.needs_common_mailbox)) {
         report_stranded(a, &found, count);

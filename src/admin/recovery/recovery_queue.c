@@ -10,7 +10,6 @@
 #include "admin/recovery/recovery-private.h"
 #include "base/json.h"
 #include "base/local.h"
-#include "db/evidence.h"
 #include "delivery/expand/holders.h"
 #include "jmap/account/submission_track.h"
 #include "migrate/store/queued.h"
@@ -20,20 +19,9 @@
 
 /* ---- Ids ---- */
 
-static int add_target(void *ctx, json_t *item, struct ph_error *err)
+static int add_target(const struct ph_mapping *mapping, void *ctx)
 {
-    (void)err;
-    json_array_append(ctx, json_object_get(item, "target"));
-    return PH_OK;
-}
-
-static int list_targets(struct ph_recovery_run *run, struct ph_bytes name, json_t *out)
-{
-    const struct ph_admin_peer *old = &run->recovery->old_peer;
-    const struct ph_admin_sink sink = {.ctx = out, .item = add_target};
-    json_auto_t *answer = NULL;
-    return old->ask(old->ctx, "alias list", json_pack("{s:s}", "address", ph_arena_strdup(run->arena, name)),
-                    NULL, &sink, &answer, run->err);
+    return json_array_append_new(ctx, ph_json_string(mapping->target));
 }
 
 /* *ID is no account in the old store. Its address may have one here only if it led to that person, as after a rename. */
@@ -47,7 +35,7 @@ static int follow_mapping(struct ph_recovery_run *run, struct ph_id *id)
     if (account.is_removed) {
         return PH_OK;
     }
-    PH_TRY(list_targets(run, ph_bytes_str(name), targets));
+    PH_TRY(ph_mapping_list(run->recovery->old->accounts, ph_bytes_str(name), add_target, targets, run->err));
     PH_TRY(ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "holder", "name", name), NULL, NULL, &live));
     bool is_safe = !ph_json_flag(live, "is_user");
     for (size_t i = 0; !is_safe && i < json_array_size(targets); i++) {
@@ -239,8 +227,7 @@ static int follow_absence(struct ph_recovery_run *run, const struct ph_uuid *id)
         (recovery->lacks_settings && recovery->scope == PH_RECOVER_MAIL)) {
         return PH_OK;
     }
-    if (!run->has_absences ||
-        ph_evidence_check_kind(ph_db_evidence(run->old.db), PH_PROBLEM_DAMAGE, NULL) != PH_OK) {
+    if (!run->has_absences || run->is_damaged) {
         return hold(run, id, PH_QUEUE_HOLD_RECOVERY, "perhaps sent, bounced or deleted; it is on hold");
     }
     return recovery->scope == PH_RECOVER_NOTHING

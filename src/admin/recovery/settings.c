@@ -387,7 +387,7 @@ static int decide_holders(struct ph_comparison *s, const char *table, bool is_pu
 }
 
 /* A group without posters is open to all. It stays closed if both stores have it closed. */
-static void close_groups(struct ph_comparison *s)
+static void guard_groups(struct ph_comparison *s)
 {
     for (size_t i = 0; i < s->items.count; i++) {
         const struct ph_difference *item = &s->items.items[i];
@@ -447,7 +447,7 @@ static int decide_all(struct ph_comparison *s)
                                 strcmp(item->table, "domains") == 0;
         PH_TRY(item->by_old && !is_decided ? decide(s, item) : PH_OK);
     }
-    close_groups(s);
+    guard_groups(s);
     if (s->run->restore != NULL) {
         skip_ids(s);
     }

@@ -30,6 +30,7 @@ struct reading {
     struct ph_comparison *s;
     PH_ARRAY(struct partition) partitions;
     const struct ph_record_kind *kind; /* whose partitions are being added */
+    int64_t last_ms;                   /* of the newest audit record in the old store */
     bool has_all_removals;             /* an earlier run has applied them */
 };
 
@@ -187,6 +188,9 @@ static int survey(void *ctx, const struct ph_flat_row *old, const struct ph_flat
         ph_comparison_add_facts(s, ph_id_stored(at[1].bytes), PH_IS_ELSEWHERE);
     } else if (is_of(&item, "annotation")) {
         note_annotation(s, &item);
+    } else if (is_of(&item, "auditLog") && old != NULL) {
+        const int64_t time_ms = (int64_t)(ph_uuid_unix_us(&at[0].uuid) / 1000);
+        r->last_ms = time_ms > r->last_ms ? time_ms : r->last_ms;
     }
     for (int side = OLD; side <= LIVE && is_of(&item, PH_BASELINE_MAILBOXES); side++) {
         if (side == OLD ? item.is_put : item.is_in_live) {
@@ -431,6 +435,16 @@ static void judge_address(struct ph_comparison *s, struct ph_difference *item)
     }
 }
 
+/* A baseline without keys is from before `schema upgrade`, which rewrites some rows. A credential still shows by its age that the old
+ * store has had it. */
+static bool is_older_credential(const struct reading *r, const struct ph_difference *item)
+{
+    const bool is_token = ph_difference_is(item, PH_RECORD_TOKENS);
+    return (is_token || ph_difference_is(item, PH_RECORD_APP_PASSWORDS)) &&
+           item->row.at[is_token ? 2 : 4].i64 <= r->last_ms && r->s->run->base == &r->s->run->common &&
+           !ph_baseline_has(r->s->run->base, PH_BASELINE_KEY, PH_BYTES(""));
+}
+
 static void judge(const struct reading *r, struct ph_difference *item, struct ph_bytes live_name)
 {
     struct ph_comparison *s = r->s;
@@ -449,7 +463,7 @@ static void judge(const struct reading *r, struct ph_difference *item, struct ph
         item->by_old = !ph_baseline_has(base, PH_BASELINE_ROW, item->mark) && !is_known;
     } else {
         item->by_old = run->has_absences && !r->has_all_removals &&
-                       (ph_baseline_has(base, PH_BASELINE_ROW, live_name) ||
+                       (ph_baseline_has(base, PH_BASELINE_ROW, live_name) || is_older_credential(r, item) ||
                         (ph_baseline_has(base, PH_BASELINE_KEY, item->key) &&
                          !ph_difference_is(item, PH_RECORD_APP_PASSWORDS)));
     }
@@ -520,6 +534,11 @@ static int list_domain(struct ph_id user, void *ctx)
     return PH_OK;
 }
 
+static void reading_fini(struct reading *r)
+{
+    ph_array_fini(&r->partitions);
+}
+
 int ph_comparison_read(struct ph_comparison *s)
 {
     struct ph_recovery_run *run = s->run;
@@ -535,6 +554,7 @@ int ph_comparison_read(struct ph_comparison *s)
     PH_TRY(ph_recovery_ask(run, json_pack("{s:s}", "step", "rows"), NULL, &s->lists[LIVE], NULL));
     PH_TRY(ph_flat_rows_index(&old, ph_buf_view(&s->lists[OLD]), PH_BASELINE_ROW_TYPES, 1, run->err));
     PH_TRY(ph_flat_rows_index(&live, ph_buf_view(&s->lists[LIVE]), PH_BASELINE_ROW_TYPES, 1, run->err));
+    PH_LOCAL(reading_fini)
     struct reading r = {s, .has_all_removals = ph_baseline_has(&run->common, PH_BASELINE_APPLIED,
                                                                ph_buf_view(&s->lists[OLD]))};
     for (r.kind = ph_record_kinds; r.kind < ph_record_kinds + ph_record_kind_count; r.kind++) {
@@ -543,9 +563,7 @@ int ph_comparison_read(struct ph_comparison *s)
             ph_record_each_site_id(r.kind, add_partition, &r);
         }
     }
-    int result = ph_flat_rows_compare(&old, &live, true, survey, &r);
+    PH_TRY(ph_flat_rows_compare(&old, &live, true, survey, &r));
     qsort(r.partitions.items, r.partitions.count, sizeof r.partitions.items[0], ph_compare_ids);
-    result = result == PH_OK ? ph_flat_rows_compare(&old, &live, true, compare, &r) : result;
-    ph_array_fini(&r.partitions);
-    return result;
+    return ph_flat_rows_compare(&old, &live, true, compare, &r);
 }

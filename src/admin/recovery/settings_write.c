@@ -121,7 +121,7 @@ static int write_rights(struct writing *w, const struct ph_setting_write *one, s
     return ph_error_is_trouble(result) ? ph_fail(w->err, result, "%s", cause.text) : PH_OK;
 }
 
-static int close_user(struct writing *w, struct ph_id user)
+static int bar_user(struct writing *w, struct ph_id user)
 {
     const struct ph_account_job job = {.admin = w->admin, .user = user, .arena = w->arena, .err = w->err};
     PH_TRY(flush(w));
@@ -179,7 +179,7 @@ static int write_one(struct writing *w, struct ph_bytes *rest)
             return write_rights(w, &one, rest);
         }
         if (one.kind->id == PH_RECORD_USER && !one.is_put) {
-            return close_user(w, one.owner);
+            return bar_user(w, one.owner);
         }
     }
     PH_TRY(w->states.count > 0 || w->plan.count >= PLAN_ROWS_MAX ||

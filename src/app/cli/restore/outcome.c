@@ -151,7 +151,6 @@ int ph_restore_outcome_recover(struct ph_restore_outcome *outcome, const struct 
 {
     const struct ph_recovery recovery = {
         .old = ph_channel_admin(store->store.side.channel),
-        .old_peer = ph_cli_peer(store->store.side.channel),
         .live = ph_cli_peer(live),
         .lacks_settings = store->store.lacks_settings || store->has_gone_back,
         .is_origin = store->is_origin,

@@ -141,7 +141,6 @@ static int recover_from(struct recovery *run, const struct ph_config *config, co
     PH_LOCAL_ARENA(arena);
     const struct ph_recovery recovery = {
         .old = ph_channel_admin(old->side.channel),
-        .old_peer = ph_cli_peer(old->side.channel),
         .lacks_settings = old->lacks_settings,
         .live = ph_cli_peer(live),
         .is_dry = run->is_dry,
