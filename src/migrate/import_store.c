@@ -305,6 +305,52 @@ static int read_ahead_for_adding(struct ph_import_batch *p, unsigned from, unsig
     return result;
 }
 
+struct leaving {
+    struct ph_import_batch *p;
+    unsigned from;
+    unsigned to;
+    struct ph_plan *plan; /* that adds the messages; NULL: it has been applied */
+    struct ph_error *err;
+};
+
+/* The plan takes the copies of its messages out of VAULT. Under a legal hold, they stay and are marked afterwards. */
+static int leave_mailbox(const struct ph_mailbox *vault, void *ctx)
+{
+    const struct leaving *leaving = ctx;
+    const struct ph_import_batch *p = leaving->p;
+    struct ph_uuid *ids = ph_arena_alloc(p->arena, (leaving->to - leaving->from) * sizeof *ids);
+    size_t count = 0;
+    for (unsigned i = leaving->from; i < leaving->to; i++) {
+        if (p->items[i].outcome.fate == PH_IMPORT_NEW &&
+            ph_uuid_eq(&p->items[i].record.vault_mailbox_id, &vault->id)) {
+            ids[count++] = p->items[i].record.vault_message_id;
+        }
+    }
+    bool is_held = false;
+    PH_TRY(count == 0 ? PH_OK : ph_removal_find_hold(p->store->mailboxes, vault, &is_held, leaving->err));
+    if (count == 0 || is_held == (leaving->plan != NULL)) {
+        return PH_OK;
+    }
+    return is_held
+               ? ph_message_set_flags(p->store->mailboxes, &administrator, vault, ids, count, PH_FLAGS_ADD,
+                                      PH_VAULT_RESTORED, PH_BYTES(""), &(size_t){0}, leaving->err)
+               : ph_message_expunge(p->store->mailboxes, &administrator, vault, ids, count, leaving->plan,
+                                    &(size_t){0}, leaving->err);
+}
+
+static int leave_vault(struct leaving leaving)
+{
+    const struct ph_import_batch *p = leaving.p;
+    for (unsigned i = leaving.from; !ph_hidden_is(p->into->user) && i < leaving.to; i++) {
+        if (ph_uuid_is_time(&p->items[i].record.vault_message_id)) {
+            return ph_mailbox_list(p->store->mailboxes, &administrator,
+                                   ph_hidden_user(p->into->user, PH_HIDDEN_VAULT, p->arena), leave_mailbox,
+                                   &leaving, leaving.err);
+        }
+    }
+    return PH_OK;
+}
+
 /* The new ones of [FROM, TO) in one plan. */
 static int put_range(struct ph_import_batch *p, unsigned from, unsigned to, struct ph_error *err)
 {
@@ -319,6 +365,7 @@ static int put_range(struct ph_import_batch *p, unsigned from, unsigned to, stru
         }
     }
     ph_db_ahead_drop();
+    result = result == PH_OK ? leave_vault((struct leaving){p, from, to, &plan, err}) : result;
     if (result == PH_OK && plan.count > 0) {
         result = ph_db_apply(p->db, &plan, err);
     }
@@ -384,44 +431,6 @@ static int put_all(struct ph_import_batch *p, struct ph_error *err)
 }
 
 /* ---- Afterwards ---- */
-
-struct leaving {
-    struct ph_import_batch *p;
-    struct ph_error *err;
-};
-
-/* Takes the copies of the added messages out of VAULT. Under a legal hold, they stay and are marked. */
-static int leave_mailbox(const struct ph_mailbox *vault, void *ctx)
-{
-    const struct leaving *leaving = ctx;
-    const struct ph_import_batch *p = leaving->p;
-    struct ph_uuid *ids = ph_arena_alloc(p->arena, p->count * sizeof *ids);
-    size_t count = 0;
-    for (unsigned i = 0; i < p->count; i++) {
-        if (p->items[i].outcome.fate == PH_IMPORT_NEW &&
-            ph_uuid_eq(&p->items[i].record.vault_mailbox_id, &vault->id)) {
-            ids[count++] = p->items[i].record.vault_message_id;
-        }
-    }
-    bool is_held = false;
-    PH_TRY(count == 0 ? PH_OK : ph_removal_find_hold(p->store->mailboxes, vault, &is_held, leaving->err));
-    return is_held
-               ? ph_message_set_flags(p->store->mailboxes, &administrator, vault, ids, count, PH_FLAGS_ADD,
-                                      PH_VAULT_RESTORED, PH_BYTES(""), &(size_t){0}, leaving->err)
-               : ph_vault_expunge(vault, ids, count, p->store->mailboxes, leaving->err);
-}
-
-static int leave_vault(struct ph_import_batch *p, struct ph_error *err)
-{
-    for (unsigned i = 0; !ph_hidden_is(p->into->user) && i < p->count; i++) {
-        if (ph_uuid_is_time(&p->items[i].record.vault_message_id)) {
-            return ph_mailbox_list(p->store->mailboxes, &administrator,
-                                   ph_hidden_user(p->into->user, PH_HIDDEN_VAULT, p->arena), leave_mailbox,
-                                   &(struct leaving){p, err}, err);
-        }
-    }
-    return PH_OK;
-}
 
 /* Of those that were there before this batch. */
 static int take_flags(struct ph_import_batch *p, struct ph_error *err)
@@ -578,7 +587,7 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     }
     if (result == PH_OK && !into->is_dry && !into->only_looks) {
         result = put_all(&p, err);
-        result = result == PH_OK ? leave_vault(&p, err) : result;
+        result = result == PH_OK ? leave_vault((struct leaving){&p, 0, p.count, NULL, err}) : result;
         result = result == PH_OK ? finish_all(&p, err) : result;
     }
     for (unsigned i = 0; result == PH_OK && i < p.count; i++) {

@@ -76,6 +76,17 @@ def test_twins_and_copies_do_not_keep_a_message_in_the_vault(server, restore):
             assert restore(ALICE)["total"]["restored"] == 6
 
 
+def test_a_restored_copy_stands_for_one_deletion(server, restore):
+    restore()
+    append(server, b"INBOX", "a")
+    run(server, b"CREATE Work", b"SELECT INBOX", b"COPY 2 Work")
+    expunge(server, b"1:2,5")
+    expunge(server, b"1", b"Work")
+    assert restore(ALICE)["total"]["restored"] == 2
+    assert undelete(server) == (2, 0)
+    assert (subjects(server, b"INBOX"), subjects(server, b"Work"), vault(server)) == (["a", *SUBJECTS], ["b"], [])
+
+
 def test_a_restore_follows_a_renamed_mailbox(server, restore):
     run(server, b"CREATE Work", b"CREATE Empty", b"SELECT INBOX", b"MOVE 1:2 Work")
     restore()

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/local.h"
+#include "store/message/state.h"
 
 struct ph_vault_entry {
     struct ph_uuid id;
@@ -98,8 +99,19 @@ static int describe(struct ph_mailboxes *mailboxes, struct ph_id user, struct ph
     return PH_OK;
 }
 
-/* The latest deletion takes the latest copy, which leaves the earlier ones to earlier deletions. */
-static void pair(struct ph_returned *r)
+static int read_mark(struct ph_db *db, const struct ph_vault_entry *deletion, bool *out_is_marked,
+                     struct ph_error *err)
+{
+    PH_LOCAL_ARENA(arena);
+    struct ph_message_state state = {0};
+    PH_TRY(ph_store_message_state_get(db, &deletion->vault_id, &deletion->id, 1, &arena, &state, err));
+    *out_is_marked = (state.kept.flags & PH_VAULT_RESTORED) != 0;
+    return PH_OK;
+}
+
+/* The latest deletion takes the latest copy, which leaves the earlier ones to earlier deletions. A merge removes or marks the copy that
+ * it replaces, so one without a mark takes only the first rule: any other match has replaced a twin. */
+static int pair(struct ph_db *db, struct ph_returned *r, struct ph_error *err)
 {
     static const unsigned rules[] = {PH_BY_ORIGIN | PH_BY_MAILBOX, PH_BY_ORIGIN, PH_BY_DIGEST | PH_BY_MAILBOX,
                                      PH_BY_DIGEST};
@@ -114,7 +126,9 @@ static void pair(struct ph_returned *r)
         for (size_t i = 0; i < count; i++) {
             struct ph_copy *found =
                 order[i]->partner == NULL ? ph_tally_find(&r->tally, &order[i]->copy, rules[k]) : NULL;
-            if (found != NULL && added_us(&found->id) > order[i]->since_us) {
+            bool counts = found != NULL && added_us(&found->id) > order[i]->since_us;
+            PH_TRY(counts && k > 0 ? read_mark(db, order[i], &counts, err) : PH_OK);
+            if (counts) {
                 found->is_paired = true;
                 order[i]->partner = found;
             }
@@ -127,6 +141,7 @@ static void pair(struct ph_returned *r)
         order[i]->has_returned = partner != NULL && (next == NULL || next->is_selected || next->has_returned);
         r->count += order[i]->has_returned && order[i]->is_selected ? 1 : 0;
     }
+    return PH_OK;
 }
 
 int ph_returned_find(struct ph_mailboxes *mailboxes, struct ph_id user, ph_vault_test *selects,
@@ -161,8 +176,7 @@ int ph_returned_find(struct ph_mailboxes *mailboxes, struct ph_id user, ph_vault
         qsort(inventory->copies.items, inventory->copies.count, sizeof(struct ph_copy), compare_copies);
     }
     returned->tally = (struct ph_tally){inventory->copies.items, inventory->copies.count};
-    pair(returned);
-    return PH_OK;
+    return pair(ph_mailboxes_db(mailboxes), returned, err);
 }
 
 void ph_returned_fini(struct ph_returned *returned)
