@@ -2,7 +2,6 @@
 /* States, rules and partitions are listed by their row of account/records.def. A kind with tables of its own needs a function here. */
 #include "admin/recovery/access_items.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "account/domain_settings.h"
@@ -81,15 +80,6 @@ static const char *text_of(const struct reading *r, struct ph_bytes bytes)
     return ph_arena_strdup(r->arena, bytes);
 }
 
-static const char *hex_of(const struct reading *r, struct ph_bytes bytes)
-{
-    char *text = ph_arena_zalloc(r->arena, 2 * bytes.len + 1);
-    for (size_t i = 0; i < bytes.len; i++) {
-        (void)snprintf(text + 2 * i, 3, "%02x", bytes.ptr[i]);
-    }
-    return text;
-}
-
 static const char *address_of(const struct reading *r, struct ph_id user)
 {
     return text_of(r, ph_id_address(r->states, user));
@@ -100,18 +90,10 @@ static const char *subject_of(const struct reading *r, struct ph_id user)
     return ph_arena_printf(r->arena, "u:%s", text_of(r, user.text));
 }
 
-/* Returns the subject of a user, also with a subaddress, or any other ADDRESS as it is. */
+/* Returns the subject of a user, or any other ADDRESS as it is. */
 static const char *subject_of_party(const struct reading *r, struct ph_id id, const char *address)
 {
-    if (json_object_get(r->users, text_of(r, id.text)) == NULL) {
-        return address;
-    }
-    const char *at = strrchr(address, '@');
-    const size_t own = ph_id_address(r->states, id).len;
-    const size_t tag = strlen(address) > own ? strlen(address) - own : 0;
-    return at == NULL || tag == 0 || tag > (size_t)(at - address)
-               ? subject_of(r, id)
-               : ph_arena_printf(r->arena, "%s %.*s", subject_of(r, id), (int)tag, at - tag);
+    return json_object_get(r->users, text_of(r, id.text)) == NULL ? address : subject_of(r, id);
 }
 
 /* Returns the id of the user that SUBJECT is, or NULL. */
@@ -388,7 +370,7 @@ static int add_token(const struct ph_admin_token_row *row, void *ctx)
         ph_token_check_owner(r->admin->accounts, row, NULL) != PH_OK) {
         return PH_OK;
     }
-    struct ph_access_item *item = add(r, PH_RECORD_TOKENS, hex_of(r, row->hash), text_of(r, row->name));
+    struct ph_access_item *item = add(r, PH_RECORD_TOKENS, text_of(r, row->name), text_of(r, row->name));
     if (ph_id_is_set(user)) {
         item->of = address_of(r, user);
         item->owner = owner_of(r, subject_of(r, user));
@@ -411,7 +393,7 @@ static int add_app_password(const struct ph_app_password_row *row, void *ctx)
     }
     const char *name = text_of(r, row->name);
     struct ph_access_item *item =
-        add_own(r, hex_of(r, row->hash), ph_arena_printf(r->arena, "%s of %s", name, address_of(r, r->user)));
+        add_own(r, name, ph_arena_printf(r->arena, "%s of %s", name, address_of(r, r->user)));
     item->detail = name;
     return PH_OK;
 }
@@ -430,8 +412,8 @@ static int add_mapping(const struct ph_mapping *mapping, void *ctx)
     const char *target = text_of(r, mapping->target);
     const char *subject = subject_of_party(r, mapping->source_id, source);
     if (strcmp(source, target) != 0) {
-        const char *both =
-            ph_arena_printf(r->arena, "%s\t%s", subject, subject_of_party(r, mapping->target_id, target));
+        const char *both = ph_arena_printf(r->arena, "%s\t%s\t%s", subject,
+                                           subject_of_party(r, mapping->target_id, target), target);
         struct ph_access_item *item = add(r, ph_kind_of_mapping(mapping->type), both,
                                           ph_arena_printf(r->arena, "%s to %s", source, target));
         item->owner = mapping->type == PH_MAPPING_FORWARD ? owner_of(r, subject) : NULL;

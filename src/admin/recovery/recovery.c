@@ -21,7 +21,7 @@ int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct
     const struct ph_admin_sink sink = {out, NULL, take_content};
     const size_t len = content == NULL ? 0 : content->len;
     struct ph_spool spool;
-    json_t *answer = NULL;
+    json_auto_t *answer = NULL;
     ph_spool_init(&spool, "", len + 1, len + 1);
     json_object_set_new(arguments, "dry-run", json_boolean(run->recovery->is_dry));
     int result = content == NULL ? PH_OK : ph_spool_write(&spool, ph_buf_view(content), run->err);
@@ -31,7 +31,6 @@ int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct
                       out == NULL ? NULL : &sink, out_answer == NULL ? &answer : out_answer, run->err);
     }
     json_decref(arguments);
-    json_decref(answer);
     ph_spool_fini(&spool);
     return result;
 }
@@ -161,8 +160,7 @@ static int add_mail(struct ph_recovery_run *run)
 
 int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    PH_LOCAL_ARENA(arena);
     struct ph_recovery_run run = {.recovery = recovery,
                                   .old = ph_admin_migration_store(recovery->old, &arena),
                                   .common = PH_BUF(SIZE_MAX),
@@ -189,7 +187,6 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
     ph_buf_fini(&run.own);
     ph_buf_fini(&run.baseline);
     ph_buf_fini(&run.recovered);
-    ph_arena_fini(&arena);
     return result;
 }
 

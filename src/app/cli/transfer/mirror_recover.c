@@ -28,13 +28,7 @@ struct recovery {
 
 /* ---- Output ---- */
 
-static void print_line(const struct recovery *run, struct ph_buf *line)
-{
-    if (!run->is_json) {
-        ph_terminal_printf(stdout, "%s\n", ph_buf_cstr(line));
-    }
-    ph_buf_fini(line);
-}
+#define PRINT(run, ...) ((run)->is_json ? (void)0 : (void)ph_terminal_printf(stdout, __VA_ARGS__))
 
 static const char *outcome(const struct recovery *run)
 {
@@ -44,46 +38,38 @@ static const char *outcome(const struct recovery *run)
 static void on_user(void *ctx, const char *user, bool is_in_directory)
 {
     const struct recovery *run = ctx;
-    struct ph_buf line = PH_BUF(SIZE_MAX);
     json_array_append_new(json_object_get(run->lists, "users"), ph_cli_text(user));
-    ph_buf_printf(&line, "%s: the user %s added with %s", user, run->is_dry ? "would be" : "was",
-                  is_in_directory ? "its directory entry" : "the old password");
-    print_line(run, &line);
+    PRINT(run, "%s: the user %s added with %s\n", user, run->is_dry ? "would be" : "was",
+          is_in_directory ? "its directory entry" : "the old password");
 }
 
 static void on_mailbox(void *ctx, const char *user, const char *mailbox, uint64_t messages)
 {
     struct recovery *run = ctx;
-    struct ph_buf line = PH_BUF(SIZE_MAX);
     run->messages += messages;
     json_array_append_new(json_object_get(run->lists, "mailboxes"),
                           json_pack("{s:o, s:o, s:I}", "user", ph_cli_text(user), "mailbox",
                                     ph_cli_text(mailbox), "messages", (json_int_t)messages));
-    ph_buf_printf(&line, "%s %s: %" PRIu64 " %s", user, mailbox, messages, outcome(run));
-    print_line(run, &line);
+    PRINT(run, "%s %s: %" PRIu64 " %s\n", user, mailbox, messages, outcome(run));
 }
 
 static void on_queued(void *ctx, const char *id)
 {
     const struct recovery *run = ctx;
-    struct ph_buf line = PH_BUF(SIZE_MAX);
     json_array_append_new(json_object_get(run->lists, "queued"), json_string(id));
-    ph_buf_printf(&line, "queued message %s: %s, on hold", id, outcome(run));
-    print_line(run, &line);
+    PRINT(run, "queued message %s: %s, on hold\n", id, outcome(run));
 }
 
 static void on_change(void *ctx, const struct ph_recovery_change *change)
 {
     const struct recovery *run = ctx;
-    struct ph_buf line = PH_BUF(SIZE_MAX);
     json_array_append_new(json_object_get(run->lists, change->is_kept ? "changes" : "not_recovered"),
                           json_pack("{s:s, s:o, s:o, s:s*}", "kind", change->kind, "name",
                                     ph_cli_text(change->name), "text", ph_cli_text(change->text), "why",
                                     change->why));
-    ph_buf_printf(&line, "%s: %s%s%s: %s%s%s", change->is_kept ? outcome(run) : "not recovered", change->kind,
-                  change->name[0] == '\0' ? "" : " ", change->name, change->text,
-                  change->why == NULL ? "" : "; ", change->why == NULL ? "" : change->why);
-    print_line(run, &line);
+    PRINT(run, "%s: %s%s%s: %s%s%s\n", change->is_kept ? outcome(run) : "not recovered", change->kind,
+          change->name[0] == '\0' ? "" : " ", change->name, change->text, change->why == NULL ? "" : "; ",
+          change->why == NULL ? "" : change->why);
 }
 
 static void on_problem(void *ctx, const char *where, const char *text)
