@@ -183,14 +183,16 @@ class Store:
             self.mail[person, subject] = dataclasses.replace(mail, vault=(0, 0))
 
     def undelete(self, person, subject, count):
+        """Each of the COUNT returns, but an equal message that the account has got after a deletion may stand for one."""
         mail = self.mail[person, subject]
+        first = min((event.time for event in mail.events if event.kind == "delete"), default=0)
+        later = total([event for event in mail.events if event.time > first], "new", "copy", "import", "return")
         most = min(mail.count + count, max(mail.ceiling, mail.count))
-        least = max(mail.count, 1) if self.is_stale(mail) else most
-        self.expect(person, subject, mail, (least, most), "return")
-        self.mail[person, subject] = dataclasses.replace(self.mail[person, subject], vault=(mail.deleted - count,) * 2)
+        least = max(mail.count, 1) if self.is_stale(mail) else most - min(later, mail.count, count)
+        self.expect(person, subject, mail, (least, most), "return", selected=count)
 
-    def expect(self, person, subject, mail, shown, kind, vault_gains=(0, 0)):
-        self.merged[person, subject] = mail, kind, vault_gains
+    def expect(self, person, subject, mail, shown, kind, vault_gains=(0, 0), selected=0):
+        self.merged[person, subject] = mail, kind, vault_gains, selected
         self.mail[person, subject] = dataclasses.replace(mail, shown=shown, vault=None)
 
     def see(self, person, subject, count, deleted):
@@ -198,10 +200,12 @@ class Store:
         mail = self.mail.get((person, subject), Mail())
         shown, vault, events = mail.shown, mail.vault, mail.events
         if merged := self.merged.pop((person, subject), None):
-            before, kind, (least, most) = merged
+            before, kind, (least, most), selected = merged
             added = max(count - before.count, 0)
             events |= {Event(self.time, kind, added)} if added else set()
-            if vault is None:  # what a merge brings back leaves the vault, unless that has another of these messages
+            if selected:
+                vault = (before.deleted - selected, before.deleted - added)
+            elif vault is None:  # what a merge brings back leaves the vault, unless that has another of these messages
                 rest = max(before.deleted - added, 0)
                 vault = (rest + least, max(rest, min(before.deleted, mail.ceiling - count)) + most)
         if (count, count) != mail.shown or (deleted, deleted) != mail.vault:
@@ -385,4 +389,6 @@ class Store:
             elif is_unknown:
                 least = min(theirs.count, max(least, 1))
             most = min(most, max(joined.ceiling, mail.count))
-            self.expect(person, subject, joined, (min(least, most), most), "return", (min(theirs.deleted, is_unknown), theirs.deleted))
+            kept = min(total(unseen, "import"), mail.deleted)  # that the old vault lacks a message does not remove it from this one
+            gains = min(theirs.deleted, is_unknown), theirs.deleted + kept
+            self.expect(person, subject, joined, (min(least, most), most), "return", gains)

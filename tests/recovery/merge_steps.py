@@ -561,7 +561,8 @@ class Steps:
         """Returns the model of the backup. The mirror of a restored store must start again."""
         backup = self.pick(one for one in self.backups if one.path == self.backup_directory)
         self.site.primary.halt()
-        self.run_with_kills("restore", backup.path, "--generation", backup.name, "--force", *options, steps=70)
+        codes = [0, *[DATA_ERROR] * self.site.is_released]  # the probe shows what an earlier release complains of
+        self.run_with_kills("restore", backup.path, "--generation", backup.name, "--force", *options, steps=70, codes=codes)
         self.start_mirror_again()
         return backup.model
 
