@@ -66,7 +66,7 @@ int ph_restore_follow_domain(struct ph_restore *r, const char **address)
 }
 
 /* A part of an item, with its domain in the backup and in the live store. */
-struct end {
+struct side {
     struct ph_bytes then;
     const char *now;
     struct ph_bytes customer;
@@ -75,11 +75,12 @@ struct end {
 };
 
 /* A domain that stands alone and has no administrator was given to no one, as after an accidental removal. */
-static int read_end(struct ph_restore *r, const struct ph_restore_item *item, unsigned part, struct end *out)
+static int read_side(struct ph_restore *r, const struct ph_restore_item *item, unsigned part,
+                     struct side *out)
 {
     const char *names[] = {item->names[part],
                            item->live[part] != NULL ? item->live[part] : item->names[part]};
-    *out = (struct end){domain_of(names[0]), ph_restore_domain_of(names[1])};
+    *out = (struct side){domain_of(names[0]), ph_restore_domain_of(names[1])};
     for (size_t i = 0; i < 2; i++) {
         json_t *domain = NULL;
         PH_TRY(ph_restore_locate_domain(r, names[i], &domain));
@@ -99,10 +100,10 @@ static int read_end(struct ph_restore *r, const struct ph_restore_item *item, un
  * not changed hands. */
 int ph_restore_check_link(struct ph_restore *r, struct ph_restore_item *item, unsigned owner, unsigned other)
 {
-    struct end from;
-    struct end to;
-    PH_TRY(read_end(r, item, owner, &from));
-    PH_TRY(read_end(r, item, other, &to));
+    struct side from;
+    struct side to;
+    PH_TRY(read_side(r, item, owner, &from));
+    PH_TRY(read_side(r, item, other, &to));
     const bool has_left = !r->is_domain_missing && (!r->is_foreign || from.has_changed_hands) &&
                           ph_domains_have_same_customer(r->backup->accounts, from.then, to.then);
     if (item->reason == NULL && from.is_taken && !r->options->is_forced) {

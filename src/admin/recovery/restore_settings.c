@@ -108,7 +108,7 @@ static int restore_script(struct ph_restore *r, const struct ph_restore_account 
     const char *name = ph_arena_strdup(&r->arena, info->name);
     struct ph_restore_party *owner = NULL;
     struct ph_bytes text = {0};
-    struct ph_sieve_script *compiled = NULL;
+    PH_LOCAL(ph_sieve_script_unref) struct ph_sieve_script *compiled = NULL;
     struct script s = {r, .item = {.names = {a->backup_user}, .live = {a->user}}};
     const struct ph_script_binding binding = {ph_real_us(r->backup->clock),
                                               ph_mailboxes_separator(r->backup->mailboxes), live_holder,
@@ -119,7 +119,6 @@ static int restore_script(struct ph_restore *r, const struct ph_restore_account 
     s.item.reason = owner->owner_reason;
     (void)!ph_sieve_compile(text, &compiled, &(struct ph_sieve_diagnostic){0});
     const struct ph_bytes references = ph_script_ids_for(&binding, compiled, &r->arena);
-    ph_sieve_script_unref(&compiled);
     PH_TRY(s.result);
     const json_t *state = json_object_get(json_object_get(a->last, "scripts"),
                                           ph_last_state_script(info->name, text, &r->arena));
