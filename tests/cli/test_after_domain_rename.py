@@ -32,11 +32,14 @@ def restore(site, *options):
 def test_a_site_restore_keeps_the_whole_rename_and_the_revocations(site):
     hold = domain_rename.furnish(site)
     run_all(site, f"alias add early@{OLD} {FRIEND}\nalias add late@{OLD} {FRIEND}\nbackup {site.backups}/all")
-    run_all(site, f"""
+    run_all(
+        site,
+        f"""
         alias remove early@{OLD} {FRIEND}
         domain rename {OLD} {NEW}
         alias remove late@{NEW} {FRIEND}
-    """)
+    """,
+    )
     before = state_of(site)
     expected = {f"alias early@{OLD} to {FRIEND}: revoked", f"alias late@{NEW} to {FRIEND}: revoked"}
     expected.add(f"address ann@{OLD}: renamed to ann@{NEW}")
@@ -48,7 +51,9 @@ def test_a_site_restore_keeps_the_whole_rename_and_the_revocations(site):
 
 def test_a_site_restore_repeats_several_renames_but_not_that_of_the_next_customer(site):
     [ann], [bob] = customer(site, OLD, "ann"), customer(site, "left.example", "bob")
-    run_all(site, f"""
+    run_all(
+        site,
+        f"""
         alias add --type group team@{OLD} {ann}
         shared-mailbox create desk@{OLD} team@{OLD}
         backup {site.backups}/all
@@ -57,7 +62,8 @@ def test_a_site_restore_repeats_several_renames_but_not_that_of_the_next_custome
         domain remove left.example --with-users --yes
         domain add left.example
         domain rename left.example next.example
-    """)
+    """,
+    )
 
     def rights():
         return [site.json("alias", "list"), site.json("send-as", "list"), site.run("mailbox", "rights", f"desk@{NEW}", "INBOX")]
@@ -111,7 +117,9 @@ def test_the_backup_and_the_restore_of_a_renamed_domain_say_what_to_do(site):
 @pytest.mark.parametrize("name", [OLD, NEW])
 def test_a_renamed_domain_that_was_removed_returns_with_its_aliases(site, name):
     [ann] = customer(site, OLD, "ann")
-    run_all(site, f"""
+    run_all(
+        site,
+        f"""
         alias add info@{OLD} {ann}
         backup {site.backups}/all
         domain rename {OLD} {NEW}
@@ -119,7 +127,8 @@ def test_a_renamed_domain_that_was_removed_returns_with_its_aliases(site, name):
         domain remove {NEW} --with-users --yes
         domain add {name}
         restore {site.backups}/all --domain {OLD}
-    """)
+    """,
+    )
     assert site.receive(f"info@{name}", "back") == 250 and site.inbox(f"ann@{name}") == ["back"]
 
 
@@ -175,12 +184,15 @@ def test_a_redirect_to_a_group_does_not_reach_the_next_holder_of_its_domain(site
 def test_another_site_restores_a_renamed_domain_under_its_new_name(site, has_namesake):
     site.server.domain_add(OLD)
     site.add(f"al@{OLD}", f"bo@{OLD}")
-    run_all(site, f"""
+    run_all(
+        site,
+        f"""
         alias add team@{OLD} bo@{OLD} --type group
         alias add info@{OLD} team@{OLD}
         shared-mailbox create desk@{OLD} team@{OLD}
         domain rename {OLD} {NEW}
-    """)
+    """,
+    )
     assert site.receive(f"bo@{NEW}", "early") == 250
     site.put_script(f"al@{NEW}", f'redirect "bo@{NEW}";')
     site.run("backup", site.backups / "one", "--domain", NEW)
@@ -214,21 +226,29 @@ def test_a_rename_completes_the_copies_of_an_earlier_release(site):
     run_all(site, f"domain add {NEW}\ndomain set {OLD} --customer one --same-owner\ndomain set {NEW} --customer one --same-owner")
     run_all(site, "\n".join(f"user rename {name}@{OLD} {name}@{NEW}" for name in ("ann", "bob", "cy")))
     for domain in (OLD, NEW):
-        run_all(site, f"""
+        run_all(
+            site,
+            f"""
             alias add --type group team@{domain} {ann}
             alias add --type group all@{domain} team@{domain}
             alias add --type group users@{domain} @{domain}
-        """)
-    run_all(site, f"""
+        """,
+        )
+    run_all(
+        site,
+        f"""
         alias add --type group team@{NEW} {bob}
         mailbox grant {cy} INBOX group=all@{NEW} lrs
         mailbox grant -- {cy} INBOX -group=team@{NEW} s
-    """)
+    """,
+    )
     rights = site.json("mailbox", "rights", cy, "INBOX")
     site.server.stop()
     with store_of(site) as store, store:
-        store.execute("INSERT INTO annotation (mailboxId, key, value) SELECT mailboxId, ?, ? FROM annotation WHERE key GLOB 'C/*' LIMIT 1",
-                      [f"D/@{OLD}", NEW])
+        store.execute(
+            "INSERT INTO annotation (mailboxId, key, value) SELECT mailboxId, ?, ? FROM annotation WHERE key GLOB 'C/*' LIMIT 1",
+            [f"D/@{OLD}", NEW],
+        )
         store.execute("INSERT INTO settings (name, value) VALUES ('upgrade', '4 bound')")
     site.run("schema", "upgrade")
     site.server.start()

@@ -43,8 +43,9 @@ def test_a_store_that_went_back_prunes_nothing(offline: Store, tmp_path: pathlib
 
 @pytest.mark.parametrize("is_open_in_between", [False, True], ids=["full at once", "open in between"])
 @pytest.mark.parametrize("size", [400_000, 350_000], ids=["same size", "other size"])
-def test_a_segment_that_continued_differently_after_a_snapshot(offline: Store, tmp_path: pathlib.Path, size: int,
-                                                               is_open_in_between: bool) -> None:
+def test_a_segment_that_continued_differently_after_a_snapshot(
+    offline: Store, tmp_path: pathlib.Path, size: int, is_open_in_between: bool
+) -> None:
     backups, first = tmp_path / "backups", random_message(0, 1000)
     offline.config.setdefault("store", {}).update(SEGMENTS["store"])
     offline.write_config()

@@ -93,8 +93,11 @@ def test_only_known_code_removes_message_rows():
 
 def test_holds_do_not_release_each_other(site):
     holds.furnish(site)
-    placed = [(ANN, place(site, ANN, "case 1")), (ANN, place(site, "Ann@Example.org", "Fall Müller")),
-              (DOMAIN, place(site, DOMAIN, "audit"))]
+    placed = [
+        (ANN, place(site, ANN, "case 1")),
+        (ANN, place(site, "Ann@Example.org", "Fall Müller")),
+        (DOMAIN, place(site, DOMAIN, "audit")),
+    ]
     holds.delete_by(site, ANN, ["by_pop3"])
     site.server.restart()
     listed = site.json("hold", "list", ANN)
@@ -126,10 +129,18 @@ def test_a_hold_follows_the_account_and_not_the_name(site):
     site.add(BOB)  # this first clears what the earlier user left
 
 
-@pytest.mark.parametrize(("words", "code", "text"), [
-    ([ANN], 64, "--reason is required"), ([ANN, "--reason", " "], 65, "--reason"), ([ANN, "--reason", "a\tb"], 65, "one line"),
-    ([ANN, "--reason", "x" * 1001], 65, "1000 bytes"), (["all", "--reason", "x"], 65, "a user or a domain"),
-    ([BOB, "--reason", "x"], 67, BOB), (["example.net", "--reason", "x"], 67, "example.net")])
+@pytest.mark.parametrize(
+    ("words", "code", "text"),
+    [
+        ([ANN], 64, "--reason is required"),
+        ([ANN, "--reason", " "], 65, "--reason"),
+        ([ANN, "--reason", "a\tb"], 65, "one line"),
+        ([ANN, "--reason", "x" * 1001], 65, "1000 bytes"),
+        (["all", "--reason", "x"], 65, "a user or a domain"),
+        ([BOB, "--reason", "x"], 67, BOB),
+        (["example.net", "--reason", "x"], 67, "example.net"),
+    ],
+)
 def test_bad_arguments_are_refused(words, code, text):
     with contextlib.closing(Store()) as server:
         server.domain_add(DOMAIN)

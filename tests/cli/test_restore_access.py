@@ -82,37 +82,69 @@ def grant_and_revoke(site):
     phone = site.app_password(ANN)
     site.app_password(ANN, "laptop")
     for words in (
-        ("token", "create", "ci", "--scope", "all"), ("token", "create", "kept", "--scope", "read"),
-        ("admin", "add", ANN, "--role", "administrator"), ("admin", "add", FAY, "--role", "administrator"),
-        ("support", "grant", FAY, "--to", ANN, "--for", "1h", "--reason", "ticket"), ("send-as", "grant", FAY, ANN),
-        ("mailbox", "create", FAY, "Plans"), ("mailbox", "grant", FAY, "Plans", ANN, "lrw"),
-        ("mailbox", "grant", FAY, "Plans", EVE, "lr"), ("alias", "add", FAY, "spy@example.net", "--type", "forward"),
-        ("alias", "add", f"sales@{DOMAIN}", ANN), ("alias", "add", f"info@{DOMAIN}", ANN),
+        ("token", "create", "ci", "--scope", "all"),
+        ("token", "create", "kept", "--scope", "read"),
+        ("admin", "add", ANN, "--role", "administrator"),
+        ("admin", "add", FAY, "--role", "administrator"),
+        ("support", "grant", FAY, "--to", ANN, "--for", "1h", "--reason", "ticket"),
+        ("send-as", "grant", FAY, ANN),
+        ("mailbox", "create", FAY, "Plans"),
+        ("mailbox", "grant", FAY, "Plans", ANN, "lrw"),
+        ("mailbox", "grant", FAY, "Plans", EVE, "lr"),
+        ("alias", "add", FAY, "spy@example.net", "--type", "forward"),
+        ("alias", "add", f"sales@{DOMAIN}", ANN),
+        ("alias", "add", f"info@{DOMAIN}", ANN),
     ):
         site.run(*words)
     site.put_script(DEE, 'redirect "thief@example.net";')
     assert site.receive(BOB, "for bob") == 250
     backup(site)
     for words in (
-        ("token", "revoke", "ci"), ("app-password", "revoke", ANN, "phone"), ("admin", "remove", ANN),
-        ("admin", "add", FAY, "--role", "auditor"), ("send-as", "revoke", FAY, ANN), ("mailbox", "revoke", FAY, "Plans", ANN, "rw"),
-        ("mailbox", "grant", FAY, "Plans", "--", f"-{EVE}", "r"), ("alias", "remove", FAY, "spy@example.net", "--type", "forward"),
-        ("alias", "remove", f"sales@{DOMAIN}", ANN), ("user", "remove", BOB, "--yes"), ("user", "leave", CY), ("user", "lockdown", DEE),
-        ("second-factor", "oidc", FAY), ("user", "set", EVE, "--protocols", "imap"), ("domain", "remove", "gone.example"),
+        ("token", "revoke", "ci"),
+        ("app-password", "revoke", ANN, "phone"),
+        ("admin", "remove", ANN),
+        ("admin", "add", FAY, "--role", "auditor"),
+        ("send-as", "revoke", FAY, ANN),
+        ("mailbox", "revoke", FAY, "Plans", ANN, "rw"),
+        ("mailbox", "grant", FAY, "Plans", "--", f"-{EVE}", "r"),
+        ("alias", "remove", FAY, "spy@example.net", "--type", "forward"),
+        ("alias", "remove", f"sales@{DOMAIN}", ANN),
+        ("user", "remove", BOB, "--yes"),
+        ("user", "leave", CY),
+        ("user", "lockdown", DEE),
+        ("second-factor", "oidc", FAY),
+        ("user", "set", EVE, "--protocols", "imap"),
+        ("domain", "remove", "gone.example"),
         ("domain", "suspend", "late.example"),
     ):
         site.run(*words)
     site.server.user_passwd(EVE, NEW_PASSWORD)
     place(site, EVE)
-    return phone, sorted([
-        "token ci: revoked", f"app password phone of {ANN}: revoked", f"role {ANN}: revoked", f"role {FAY}: changed",
-        f"support grant {FAY} for {ANN}: revoked", f"send-as {FAY} for {ANN}: revoked", f"share Plans of {FAY} with {ANN}: revoked",
-        f"share Plans of {FAY} with -{EVE}: added", f"forward {FAY} to spy@example.net: revoked",
-        f"alias sales@{DOMAIN} to {ANN}: revoked", f"user {BOB}: removed", f"suspension {CY}: added", f"closed mailbox {CY}: added",
-        f"suspension {DEE}: added", f"second factor {FAY}: added",
-        f"login limits {EVE}: added", "domain gone.example: removed", "domain suspension late.example: added",
-        f"password {EVE}: changed", f"legal hold {EVE}: added", f"lockdown {DEE}: added",
-    ])
+    return phone, sorted(
+        [
+            "token ci: revoked",
+            f"app password phone of {ANN}: revoked",
+            f"role {ANN}: revoked",
+            f"role {FAY}: changed",
+            f"support grant {FAY} for {ANN}: revoked",
+            f"send-as {FAY} for {ANN}: revoked",
+            f"share Plans of {FAY} with {ANN}: revoked",
+            f"share Plans of {FAY} with -{EVE}: added",
+            f"forward {FAY} to spy@example.net: revoked",
+            f"alias sales@{DOMAIN} to {ANN}: revoked",
+            f"user {BOB}: removed",
+            f"suspension {CY}: added",
+            f"closed mailbox {CY}: added",
+            f"suspension {DEE}: added",
+            f"second factor {FAY}: added",
+            f"login limits {EVE}: added",
+            "domain gone.example: removed",
+            "domain suspension late.example: added",
+            f"password {EVE}: changed",
+            f"legal hold {EVE}: added",
+            f"lockdown {DEE}: added",
+        ]
+    )
 
 
 def test_a_restore_names_all_access_that_it_gives_back(site):
@@ -149,8 +181,21 @@ def test_revocations_are_kept_by_default(stack, tmp_path, is_encrypted):
         other.cli("key", "generate", tmp_path / "key")
     site = Site(stack, {"store": {"encryption_key_file": str(tmp_path / "key")}} if is_encrypted else {})
     phone, expected = grant_and_revoke(site)
-    members = ("administrator", "suspended", "closed", "login_limits", "second_factor", "app_passwords", "support_grants", "forwards",
-               "aliases", "shares", "send_as", "holds", "redirects")
+    members = (
+        "administrator",
+        "suspended",
+        "closed",
+        "login_limits",
+        "second_factor",
+        "app_passwords",
+        "support_grants",
+        "forwards",
+        "aliases",
+        "shares",
+        "send_as",
+        "holds",
+        "redirects",
+    )
 
     def accounts():
         return [{name: shown[name] for name in members} for shown in (site.json("user", "show", one) for one in (ANN, CY, DEE, EVE, FAY))]
@@ -296,8 +341,18 @@ def test_no_server_starts_until_the_revocations_are_kept(site):
     site.run("token", "create", "ci", "--scope", "all")
     backup(site)
     site.run("token", "revoke", "ci")
-    site.server.prefix = ["strace", "-E", "LSAN_OPTIONS=detect_leaks=0", "-f", "-o", "/dev/null", "-e", "trace=sendfile",
-                          "-e", "inject=sendfile:error=ENOSPC"]  # TMPDIR fills up after the check
+    site.server.prefix = [
+        "strace",
+        "-E",
+        "LSAN_OPTIONS=detect_leaks=0",
+        "-f",
+        "-o",
+        "/dev/null",
+        "-e",
+        "trace=sendfile",
+        "-e",
+        "inject=sendfile:error=ENOSPC",
+    ]  # TMPDIR fills up after the check
     code, _, _ = attempt(site, KEEP)
     site.server.prefix = []
     assert code == 75
@@ -306,8 +361,9 @@ def test_no_server_starts_until_the_revocations_are_kept(site):
     assert (tokens(site), len(list(site.server.data_dir.glob("before-restore-*")))) == ([], 1)
 
 
-@pytest.mark.parametrize("words", [(KEEP, UNDO), (KEEP, "--user", ANN), (MAIL, "--domain", DOMAIN), (MAIL, *ROLLBACK),
-                                   (*ROLLBACK, "--user", ANN)])
+@pytest.mark.parametrize(
+    "words", [(KEEP, UNDO), (KEEP, "--user", ANN), (MAIL, "--domain", DOMAIN), (MAIL, *ROLLBACK), (*ROLLBACK, "--user", ANN)]
+)
 def test_options_that_exclude_each_other(words, tmp_path):
     with contextlib.closing(Store()) as store:
         assert store.cli("restore", tmp_path, *words, check=False).returncode == 64
@@ -485,8 +541,16 @@ def run_together(site, *commands):
         lock = os.open(server.data_dir, os.O_RDONLY)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            processes = [running.enter_context(subprocess.Popen([*server.prefix, server.binary, "--config", server.config_path, *words],
-                                                                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)) for words in commands]
+            processes = [
+                running.enter_context(
+                    subprocess.Popen(
+                        [*server.prefix, server.binary, "--config", server.config_path, *words],
+                        stdout=subprocess.DEVNULL,
+                        stderr=subprocess.PIPE,
+                    )
+                )
+                for words in commands
+            ]
             assert all(b"waiting for another restore" in process.stderr.readline() for process in processes)
         finally:
             os.close(lock)
@@ -506,8 +570,12 @@ def test_restores_and_recoveries_that_start_together_add_mail_once(site):
     replaced = site.json(*whole)["previous_store"]
     run_together(site, whole, whole)
     site.server.start()
-    run_together(site, ("restore", site.backups / "all", "--user", ANN), ("restore", site.backups / "all", "--domain", DOMAIN),
-                 ("mirror", "recover", replaced))
+    run_together(
+        site,
+        ("restore", site.backups / "all", "--user", ANN),
+        ("restore", site.backups / "all", "--domain", DOMAIN),
+        ("mirror", "recover", replaced),
+    )
     assert site.inbox(ANN) == subjects
 
 

@@ -50,8 +50,13 @@ def assert_serves(store: Store) -> None:
 
 
 def attributes(store: Store) -> dict[pathlib.Path, tuple[int, int, int]]:
-    paths = [store.config_path, store.data_dir, store.directory / "private", *(store.directory / "private").iterdir(),
-             *map(pathlib.Path, store.config["tls"]["certificates"][0].values())]
+    paths = [
+        store.config_path,
+        store.data_dir,
+        store.directory / "private",
+        *(store.directory / "private").iterdir(),
+        *map(pathlib.Path, store.config["tls"]["certificates"][0].values()),
+    ]
     return {path: (path.stat().st_mode, path.stat().st_uid, path.stat().st_gid) for path in paths}
 
 
@@ -129,8 +134,13 @@ def test_at_chooses_the_last_generation_before_a_time(offline: Store, backup: pa
         manifest = json.loads((copy / "manifest.json").read_text().replace(newest.name, name))
         (copy / "manifest.json").write_text(json.dumps({key: manifest[key] for key in ("format", "files")}))
     words = ("restore", backup, "--force", "--dry-run", "--at")
-    for time, day in (("2020-01-02", "20200101"), ("2020-01-02T12:00:00Z", "20200101"), ("2020-01-02T13:00:01+01:00", "20200102"),
-                      ("2d", "20200102"), ("2099-01-01", newest.name)):
+    for time, day in (
+        ("2020-01-02", "20200101"),
+        ("2020-01-02T12:00:00Z", "20200101"),
+        ("2020-01-02T13:00:01+01:00", "20200102"),
+        ("2d", "20200102"),
+        ("2099-01-01", newest.name),
+    ):
         assert offline.json(*words, time)["generation"].startswith(day), time
     assert offline.code(*words, "2019-01-01") == 67
     assert offline.code(*words, "yesterday") == 65
@@ -180,8 +190,14 @@ def test_paths_and_modes_are_not_trusted(offline: Store, backup: pathlib.Path) -
     (home / "link").symlink_to("real")
     before = tree(home)
     last = site["files"][-1]
-    cases = [({"path": f"{home}/real/../file"}, 74), ({"path": f"{home}/a\nb"}, 74), ({"path": f"{home}/"}, 74), ({"path": 7}, 74),
-             ({"content": "?"}, 74), ({"path": f"{home}/link/file"}, 77)]
+    cases = [
+        ({"path": f"{home}/real/../file"}, 74),
+        ({"path": f"{home}/a\nb"}, 74),
+        ({"path": f"{home}/"}, 74),
+        ({"path": 7}, 74),
+        ({"content": "?"}, 74),
+        ({"path": f"{home}/link/file"}, 77),
+    ]
     for change, code in cases + ([({"owner": "no-such-user"}, 77)] if os.geteuid() == 0 else []):
         replace_site(generation, site | {"files": [*site["files"][:-1], last | change]})
         assert offline.code("restore", backup, "--force") == code, change
@@ -198,8 +214,12 @@ def test_paths_and_modes_are_not_trusted(offline: Store, backup: pathlib.Path) -
 def test_the_restic_recipe(offline: Store, backup: pathlib.Path, tmp_path: pathlib.Path) -> None:
     section = (ROOT / "docs/tasks/backup.md").read_text().split("## Off-site copies")[1].split("\n## ")[0]
     (tmp_path / "password").write_text("secret\n")
-    environment = {"PATH": f"{offline.binary.parent}:/usr/bin:/bin", "RESTIC_REPOSITORY": str(tmp_path / "repository"),
-                   "RESTIC_PASSWORD_FILE": str(tmp_path / "password"), "RESTIC_CACHE_DIR": str(tmp_path / "cache")}
+    environment = {
+        "PATH": f"{offline.binary.parent}:/usr/bin:/bin",
+        "RESTIC_REPOSITORY": str(tmp_path / "repository"),
+        "RESTIC_PASSWORD_FILE": str(tmp_path / "password"),
+        "RESTIC_CACHE_DIR": str(tmp_path / "cache"),
+    }
     new_root = tmp_path / "root"
     path = backup
     for line in re.findall(r"^    (\S.*)", section, re.MULTILINE):

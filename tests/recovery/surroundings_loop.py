@@ -78,7 +78,7 @@ NOTICE_SECONDS = 60  # a server has this long to notice a fault
 READ_ATTEMPTS = 3  # clients retry, and only a lasting failure is a problem
 POLL_SECONDS = 2
 HEALTH_CACHE_SECONDS = 1.1
-WATCH_METRIC = re.compile(r'last_success\w*\{[^}]*store-files[^}]*\} ([\d.]+)')
+WATCH_METRIC = re.compile(r"last_success\w*\{[^}]*store-files[^}]*\} ([\d.]+)")
 TEMPORARY_FAILURE = 75
 MIRROR_FAILURES = {"error", "stopped", "problem"}  # members of `mirror status`
 

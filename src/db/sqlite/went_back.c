@@ -321,6 +321,14 @@ int ph_sqlite_restored(const char *path, const char *directory, uint64_t age_s, 
 /* These rows describe the segment files, which come from the backup. */
 #define ROWS_OF_FILES "('erasure', 'content scrub')"
 
+static int attach(struct ph_sqlite_connection *store, const char *directory, struct ph_error *err)
+{
+    char *sql = sqlite3_mprintf("ATTACH '%q/posthouse.db' AS old; BEGIN", directory);
+    const int result = ph_sqlite_exec(store, sql, err);
+    sqlite3_free(sql);
+    return result;
+}
+
 int ph_sqlite_take_bookkeeping(struct ph_db *db, const char *replaced, bool is_same_store,
                                struct ph_error *err)
 {
@@ -333,10 +341,7 @@ int ph_sqlite_take_bookkeeping(struct ph_db *db, const char *replaced, bool is_s
         "INSERT INTO main.taskprogress SELECT * FROM old.taskprogress WHERE name NOT IN " ROWS_OF_FILES;
     PH_LOCAL(ph_sqlite_disconnect) struct ph_sqlite_connection store = {0};
     PH_TRY(ph_sqlite_connect(&store, ((struct ph_sqlite *)db)->path, PH_SQLITE_WRITER, err));
-    char *attach = sqlite3_mprintf("ATTACH '%q/posthouse.db' AS old; BEGIN", replaced);
-    const int result = ph_sqlite_exec(&store, attach, err);
-    sqlite3_free(attach);
-    PH_TRY(result);
+    PH_TRY(attach(&store, replaced, err));
     PH_TRY(ph_sqlite_exec(&store, counts, err));
     PH_TRY(is_same_store ? ph_sqlite_exec(&store, tasks, err) : PH_OK);
     return ph_sqlite_exec(&store, "COMMIT", err);

@@ -90,8 +90,10 @@ int ph_backup_add_history(const char *replaced, const char *target, struct ph_er
     struct ph_backup_path from;
     struct ph_backup_path to;
     struct dirent **entries = NULL;
-    PH_TRY(ph_backup_join(&from, err, replaced, "history"));
-    PH_TRY(ph_backup_join(&to, err, target, "history"));
+    if (ph_backup_join(&from, err, replaced, "history") != PH_OK ||
+        ph_backup_join(&to, err, target, "history") != PH_OK) {
+        return err->code;
+    }
     const int count = scandir(from.text, &entries, NULL, alphasort);
     if (count < 0) {
         return errno == ENOENT

@@ -340,8 +340,10 @@ int ph_lineage_open(struct ph_lineage *lineage, const struct ph_side_store *back
                 ph_terminal_printf(stderr, "posthouse: note: the store in %s %s, and is not compared\n",
                                    one->directory,
                                    k.is_kin ? "is older than the backup" : "is of another site");
+            } else if (skip_store(lineage, one->directory, result, &cause, err) != PH_OK) {
+                return result;
             }
-            PH_TRY(result == PH_OK ? PH_OK : skip_store(lineage, one->directory, result, &cause, err));
+
             continue;
         }
         one->is_same = k.is_same;

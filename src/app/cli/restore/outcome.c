@@ -243,7 +243,7 @@ static bool report_stores(struct ph_restore_outcome *o, const struct ph_lineage 
     return is_compared || json_array_size(list(o, "access")) > 0;
 }
 
-bool ph_restore_outcome_end(struct ph_restore_outcome *outcome, const struct ph_lineage *lineage)
+bool ph_restore_outcome_report(struct ph_restore_outcome *outcome, const struct ph_lineage *lineage)
 {
     const struct ph_restore_end *end = outcome->end;
     const bool is_rollback = outcome->scope == PH_RECOVER_NOTHING;

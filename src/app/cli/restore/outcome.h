@@ -33,6 +33,6 @@ void ph_restore_outcome_returned(struct ph_restore_outcome *outcome, const char 
 void ph_restore_outcome_removed(struct ph_restore_outcome *outcome, const char *user);
 
 /* Prints the warnings, and adds the members to the report. Returns whether something that was asked for is missing. */
-bool ph_restore_outcome_end(struct ph_restore_outcome *outcome, const struct ph_lineage *lineage);
+bool ph_restore_outcome_report(struct ph_restore_outcome *outcome, const struct ph_lineage *lineage);
 
 #endif

@@ -187,7 +187,7 @@ static int keep_master_keys(struct ending *e, struct ph_db *db)
     return ph_db_key_row_replace(db, before.text, after.text, e->err);
 }
 
-static int finish(struct ending *e, const struct ph_replaced_store *continued)
+static int write_records(struct ending *e, const struct ph_replaced_store *continued)
 {
     const struct ph_lineage *lineage = &e->lineage;
     struct ph_db *db = ph_channel_admin(e->restored.channel)->db;
@@ -201,6 +201,21 @@ static int finish(struct ending *e, const struct ph_replaced_store *continued)
     return keep_master_keys(e, db);
 }
 
+static int finish(struct ending *e, const struct ph_replaced_store *continued)
+{
+    const struct ph_restore_end *end = e->end;
+    const bool has_stores = e->lineage.stores.count > 0;
+    ph_channel_enter(e->restored.channel);
+    const int result = write_records(e, continued);
+    ph_channel_leave(e->restored.channel);
+    if (result == PH_OK) {
+        ph_restore_audit(end->call, end->config, end->generation,
+                         has_stores && e->outcome.scope == PH_RECOVER_ALL,
+                         has_stores && e->outcome.scope != PH_RECOVER_NOTHING, e->restored.channel);
+    }
+    return result;
+}
+
 static int change(struct ending *e)
 {
     const struct ph_restore_end *end = e->end;
@@ -211,18 +226,7 @@ static int change(struct ending *e)
     const size_t count = e->lineage.stores.count;
     PH_TRY(catch_up(e, &continued));
     PH_TRY(recover(e, continued != NULL ? count - 1 : count));
-    if (end->is_dry) {
-        return PH_OK;
-    }
-    ph_channel_enter(e->restored.channel);
-    const int result = finish(e, continued);
-    ph_channel_leave(e->restored.channel);
-    if (result == PH_OK) {
-        ph_restore_audit(end->call, end->config, end->generation,
-                         count > 0 && e->outcome.scope == PH_RECOVER_ALL,
-                         count > 0 && e->outcome.scope != PH_RECOVER_NOTHING, e->restored.channel);
-    }
-    return result;
+    return end->is_dry ? PH_OK : finish(e, continued);
 }
 
 /* ---- The whole ---- */
@@ -302,6 +306,6 @@ int ph_restore_end(struct ph_restore_end *end, struct ph_error *err)
     if (result != PH_OK) {
         ph_terminal_printf(stderr, "posthouse: warning: the restore is not audited: %s\n", err->text);
     }
-    end->has_problems = ph_restore_outcome_end(&e.outcome, &e.lineage);
+    end->has_problems = ph_restore_outcome_report(&e.outcome, &e.lineage);
     return PH_OK;
 }

@@ -397,7 +397,7 @@ static int convert_config(struct restore *r)
     return ph_restore_convert_present(&r->conversion, has_sqlite ? r->target : NULL, &r->err);
 }
 
-static int end_restore(struct restore *r, const char *previous)
+static int keep_newer(struct restore *r, const char *previous)
 {
     PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
     struct ph_restore_end end = end_of(r, present, r->target, previous);
@@ -418,7 +418,7 @@ static int confirm(struct restore *r)
     FILE *out = r->out;
     r->out = out == NULL && asks ? stderr : out;
     r->is_dry_run = true;
-    int result = end_restore(r, r->has_old_store ? r->target : NULL);
+    int result = keep_newer(r, r->has_old_store ? r->target : NULL);
     result = result == PH_OK && is_rollback ? restore_site(r, false) : result;
     r->is_dry_run = false;
     r->is_listed = true;
@@ -502,7 +502,7 @@ static int restore_embedded(struct restore *r)
         /* For a later restore on another machine. The backup may be read-only. */
         (void)!ph_issued_copy(r->target, r->directory, NULL);
     }
-    result = result == PH_OK ? end_restore(r, r->previous[0] == '\0' ? NULL : r->previous) : result;
+    result = result == PH_OK ? keep_newer(r, r->previous[0] == '\0' ? NULL : r->previous) : result;
     /* The configuration may name files in the data directory. And once the store is finished, the site's files count as its own. */
     PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
     const bool is_site = !r->is_dry_run && is_site_store(r, present);
