@@ -381,7 +381,7 @@ static int read_again(struct ph_import_batches *b, struct ph_error *err)
     return result;
 }
 
-int ph_import_batches_settle(struct ph_import_batches *batches, struct ph_error *err)
+static int settle(struct ph_import_batches *batches, struct ph_error *err)
 {
     const bool is_dry = batches->pairing.options->is_dry;
     if (batches->waiting.count > 0) {
@@ -403,8 +403,14 @@ int ph_import_batches_settle(struct ph_import_batches *batches, struct ph_error 
                 "not imported: it was moved or deleted during the import; import again");
         }
     }
+    return PH_OK;
+}
+
+int ph_import_batches_settle(struct ph_import_batches *batches, struct ph_error *err)
+{
+    const int result = settle(batches, err);
     batches->waiting.count = 0;
     ph_arena_reset(&batches->waiting_arena);
     ph_import_pairing_fini(&batches->pairing);
-    return PH_OK;
+    return result;
 }

@@ -198,16 +198,13 @@ static int choose_uid(struct ph_import_batch *p, struct ph_import_item *item, ui
     return result;
 }
 
-static int add_arrival(struct ph_import_batch *p, const struct ph_import_item *item, struct ph_plan *plan,
-                       struct ph_error *err)
+static void add_arrival(const struct ph_import_batch *p, const struct ph_import_item *item,
+                        struct ph_content_digest digest, struct ph_plan *plan)
 {
-    struct ph_content_hash hash;
-    PH_TRY(ph_content_hash_spool(p->batch, item->offset, item->record.octets, &hash, err));
     const struct ph_uuid first = ph_import_first_id(item->record.first_id, item->record.kept.uidl);
     const struct ph_arrival arrival = {item->message_id, ph_uuid_is_time(&first) ? first : item->message_id,
-                                       hash.digest};
+                                       digest};
     ph_store_arrival_put(plan, ph_hidden_account(p->into->user), &arrival);
-    return PH_OK;
 }
 
 static int add(struct ph_import_batch *p, struct ph_import_item *item, struct ph_plan *plan,
@@ -227,7 +224,9 @@ static int add(struct ph_import_batch *p, struct ph_import_item *item, struct ph
             ph_hidden_is(p->into->user), /* as for a delivery, the history does not show the vault */
         .origin = &origin,
     };
-    int result = choose_uid(p, item, &origin.uid, err);
+    struct ph_content_hash hash;
+    int result = ph_content_hash_spool(p->batch, item->offset, item->record.octets, &hash, err);
+    result = result == PH_OK ? choose_uid(p, item, &origin.uid, err) : result;
     if (result == PH_OK) {
         result = find_header_end(p, item, &message.header_bytes, err);
     }
@@ -264,7 +263,7 @@ static int add(struct ph_import_batch *p, struct ph_import_item *item, struct ph
     message.message_id =
         item->is_begun ? item->before.message_id : ph_uuid_gen_next(ph_mailboxes_ids(p->store->mailboxes));
     item->message_id = message.message_id;
-    PH_TRY(add_arrival(p, item, plan, err));
+    add_arrival(p, item, hash.digest, plan);
     /* Retention counts its grace period from the id, or from the save date if the id is in the future. */
     if (ph_is_future((int64_t)(ph_uuid_unix_us(&message.message_id) / 1000),
                      ph_real_ms(ph_mailboxes_ids(p->store->mailboxes)->clock))) {
@@ -469,13 +468,15 @@ static int compare_stored(const struct ph_import_batch *p, const struct ph_impor
                           bool *out_is_same, struct ph_error *err)
 {
     struct ph_message_reader reader;
-    PH_TRY(
-        ph_message_open(p->store->mailboxes, &administrator, &p->mailbox, &item->message_id, &reader, err));
+    int result =
+        ph_message_open(p->store->mailboxes, &administrator, &p->mailbox, &item->message_id, &reader, err);
+    if (result != PH_OK) {
+        return result;
+    }
     PH_LOCAL_BUF(piece, (size_t)4 * PIECE_BYTES);
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     uint8_t digest[PH_DIGEST_BYTES];
     bool is_ok = context != NULL && EVP_DigestInit_ex(context, EVP_sha256(), NULL) == 1;
-    int result = PH_OK;
     do {
         ph_buf_clear(&piece);
         result = ph_message_read(p->store->mailboxes, &reader, PIECE_BYTES, &piece, err);

@@ -165,11 +165,13 @@ int ph_content_digest_stored(struct ph_mailboxes *mailboxes, const struct ph_mai
                              const struct ph_uuid *id, struct ph_content_digest *out, struct ph_error *err)
 {
     struct ph_message_reader reader;
-    PH_TRY(
-        ph_message_open(mailboxes, &(struct ph_access){.is_administrator = true}, mailbox, id, &reader, err));
+    int result =
+        ph_message_open(mailboxes, &(struct ph_access){.is_administrator = true}, mailbox, id, &reader, err);
+    if (result != PH_OK) {
+        return result;
+    }
     PH_LOCAL_BUF(piece, (size_t)4 * PIECE_BYTES);
     struct ph_content_hasher hasher;
-    int result = PH_OK;
     ph_content_hasher_begin(&hasher);
     do {
         ph_buf_clear(&piece);
@@ -178,9 +180,10 @@ int ph_content_digest_stored(struct ph_mailboxes *mailboxes, const struct ph_mai
     } while (result == PH_OK && piece.len > 0);
     ph_message_close(&reader);
     const struct ph_content_hash hash = ph_content_hasher_end(&hasher);
-    PH_TRY(result);
-    *out = hash.digest;
-    return PH_OK;
+    if (result == PH_OK) {
+        *out = hash.digest;
+    }
+    return result;
 }
 
 bool ph_content_is_from_readpst(struct ph_spool *spool)
