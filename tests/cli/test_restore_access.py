@@ -328,7 +328,7 @@ def test_without_the_replaced_store_the_restore_says_that_it_cannot_know(site, r
         (site.server.directory / "posthouse.yaml.store-id").unlink()
         site.server.start().domain_add(DOMAIN)
         site.server.user_add(ANN, NEW_PASSWORD)
-    assert [attempt(site, option, "--dry-run")[0] for option in (KEEP, MAIL)] == [65, 65]
+    assert [attempt(site, option, "--dry-run")[0] for option in (KEEP, MAIL)] == [65 if replaced == "damaged" else 0, 65]
     code, report, errors = attempt(site)
     assert (code, report["access"], report["access_is_complete"]) == (65 if replaced == "damaged" else 0, None, False)
     assert "gives back access that was revoked" in errors

@@ -135,8 +135,7 @@
     X(LONG, "--long", 0, NULL, "also show each user's state, usage and last login")                           \
     X(WITH_USERS, "--with-users", 0, NULL, "also delete the domain's users and their mail")                   \
     X(INTO, "--into", 0, "NAME", "restore into this account")                                                 \
-    X(KEEP_REVOCATIONS, "--keep-revocations", 0, NULL,                                                        \
-      "keep the newer settings, as by default; fail if they are unknown")                                     \
+    X(KEEP_REVOCATIONS, "--keep-revocations", 0, NULL, "keep the newer settings, as by default")              \
     X(NO_KEEP_REVOCATIONS, "--no-keep-revocations", 0, NULL, "go back to the settings of the backup")         \
     X(KEEP_NEWER_MAIL, "--keep-newer-mail", 0, NULL,                                                          \
       "keep the newer mail, as by default; fail if it is unknown")                                            \

@@ -40,7 +40,7 @@ static int list_mailboxes(struct ph_db *db, struct ph_unissued *all, struct ph_e
 int ph_unissued_find(struct ph_db *db, struct ph_unissued *unissued, struct ph_error *err)
 {
     PH_LOCAL(ph_unissued_fini) struct ph_unissued all = {0};
-    PH_TRY(ph_db_traits(db)->is_local ? list_mailboxes(db, &all, err) : PH_OK);
+    PH_TRY(list_mailboxes(db, &all, err));
     for (size_t i = 0; i < all.list.count; i++) {
         const struct ph_uuid *id = &all.list.items[i].id;
         struct ph_import_state state;

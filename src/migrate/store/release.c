@@ -67,7 +67,7 @@ static int skip_numbers(const struct ph_migration_store *store, uint64_t newest_
     const uint64_t newest_s = newest_us / 1000000;
     uint32_t stored = 0;
     PH_LOCAL(ph_unissued_fini) struct ph_unissued unissued = {0};
-    PH_TRY(ph_unissued_find(store->db, &unissued, err));
+    PH_TRY(ph_db_traits(store->db)->is_local ? ph_unissued_find(store->db, &unissued, err) : PH_OK);
     PH_TRY(ph_db_skip_numbers(store->db, newest_s == 0 || newest_s > now_s ? 0 : now_s - newest_s, err));
     PH_TRY(ph_unissued_note(store->db, &unissued, err));
     PH_TRY(ph_store_uid_validity_get(store->db, &stored, err));

@@ -265,8 +265,8 @@ static int check_published(struct ph_operation *op, const char *name, struct ph_
 }
 
 /* Keeps `restore --domain` from bringing ENTRY back. It may be NULL. */
-static int note_end(struct ph_operation *op, const struct ph_dkim_keys *keys,
-                    const struct ph_dkim_entry *entry)
+static int note_removal(struct ph_operation *op, const struct ph_dkim_keys *keys,
+                        const struct ph_dkim_entry *entry)
 {
     const char *name = entry == NULL ? NULL : ph_arena_printf(&op->arena, "dkim %s", entry->selector);
     const struct ph_granted key = {PH_RECORD_DOMAINS, keys->domain, ph_bytes_str(name)};
@@ -285,8 +285,9 @@ static int activate_key(struct ph_operation *op, struct ph_dkim_keys *keys, cons
     if (entry->state != PH_DKIM_ACTIVE && !json_is_true(json_object_get(op->request->arguments, "force"))) {
         PH_TRY(check_published(op, record_name(op, keys, entry), record_value(op, entry)));
     }
-    PH_TRY(entry->state == PH_DKIM_ACTIVE ? PH_OK
-                                          : note_end(op, keys, ph_dkim_keys_active(keys, entry->algorithm)));
+    PH_TRY(entry->state == PH_DKIM_ACTIVE
+               ? PH_OK
+               : note_removal(op, keys, ph_dkim_keys_active(keys, entry->algorithm)));
     PH_TRY(ph_dkim_keys_activate(op->admin->db, keys, entry, op->err));
     json_object_update_new(op->result, describe_key(op, keys, entry));
     return PH_OK;
@@ -302,7 +303,7 @@ static int remove_key(struct ph_operation *op, struct ph_dkim_keys *keys, const 
     (void)key;
     struct ph_dkim_entry *entry = NULL;
     PH_TRY(find_entry(op, keys, &entry));
-    PH_TRY(note_end(op, keys, entry));
+    PH_TRY(note_removal(op, keys, entry));
     return ph_dkim_keys_remove(op->admin->db, keys, entry, op->err);
 }
 

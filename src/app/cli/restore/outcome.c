@@ -247,8 +247,7 @@ bool ph_restore_outcome_report(struct ph_restore_outcome *outcome, const struct 
 {
     const struct ph_restore_end *end = outcome->end;
     const bool is_rollback = outcome->scope == PH_RECOVER_NOTHING;
-    const bool insists =
-        ph_cli_has(end->call, PH_CLI_KEEP_REVOCATIONS) || ph_cli_has(end->call, PH_CLI_KEEP_NEWER_MAIL);
+    const bool insists = ph_cli_has(end->call, PH_CLI_KEEP_NEWER_MAIL);
     bool is_complete = lineage->is_complete && lineage->unreadable.count == 0;
     const bool is_compared = report_stores(outcome, lineage, &is_complete);
     if (lineage->unreadable.count > 0 ||
