@@ -283,7 +283,7 @@ class Store:
             mine, theirs = self.item("password", person), source.item("password", person)
             if mine != theirs:
                 self.allow(("password", person), OFF | (theirs.values if theirs.time >= mine.time else OFF))
-            if self.value("state", person) != ACTIVE or source.value("state", person) != ACTIVE:
+            if self.value("state", person) != ACTIVE or self.item("state", person) != source.item("state", person):
                 is_barred = self.value("state", person) == LEFT
                 self.allow(("state", person), frozenset([LOCKED, LEFT] + [ACTIVE] * (not is_barred)))
         self.set(("user", person), True)
