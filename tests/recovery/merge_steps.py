@@ -287,8 +287,9 @@ class Steps:
     def deleted_restore(self):
         person = self.person(one for one in self.model.people() if any(mail.deleted for mail in self.model.mail_of(one).values()))
         entries = self.site.vault(person)
-        chosen = entries if self.chance(0.4) else [self.pick(entries)]
-        which = ["--since", "1d"] if chosen is entries else [chosen[0]["id"]]
+        named = None if self.chance(0.4) else self.pick(entries)["id"]
+        chosen = [one for one in entries if named in (None, one["id"])]  # the copies of a message have its id
+        which = [named] if named else ["--since", "1d"]
         self.run_with_kills("deleted", "restore", self.site.address(person), *which, steps=3, codes_if_repeated=[NOT_FOUND])
         for subject, count in collections.Counter(one["subject"] for one in chosen).items():
             self.model.undelete(person, subject, count)
