@@ -12,7 +12,7 @@ NOT_DRAWN = {
     "the simulated keyspace is not shared with James": "recompute-counters",
     "it is for SQLite and its mirrors": "mirror stop, mirror recover, check replace",
     "a command calls it while it reads or writes files; the simulator runs only commands that are one operation":
-        "import begin, import put, import sweep, import subscribe, import script, import setting, import user, "
+        "import begin, import digests, import put, import sweep, import subscribe, import script, import setting, import user, "
         "alias import, backup record, search delete",
     "only the admin API calls it": "mailbox subscribe-all",
     "world/kinds.c only makes items": "support revoke, poster remove",

@@ -203,6 +203,7 @@ static const struct {
     {"MAILDROP_", "maildrop lock: POP3"},
     {"COPY_CLAIM_", "claims of concurrent copies: IMAP, JMAP"},
     {"IMPORT", "import"},
+    {"ARRIVAL", "import, restore, removal of a user"},
     {"UIDL_INDEX_", "imported UIDLs: import, mailbox deletion"},
     {"TEXT_", "full-text index: IMAP, JMAP, deletion, administration"},
     {"VIEW_SNAPSHOT_", "mailbox snapshots: IMAP, mailbox deletion"},
