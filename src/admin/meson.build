@@ -197,6 +197,7 @@ sources = files(
   'recovery/recovery_mail.c',
   'recovery/merge.c',
   'recovery/merge_copy.c',
+  'recovery/merge_site.c',
   'recovery/recovery_queue.c',
   'recovery/restore.c',
   'recovery/restore_account.c',

@@ -170,7 +170,8 @@ static int note_arrival(const struct ph_arrival *arrival, void *ctx)
     const struct record wanted = {.imported.message_id = arrival->message_id};
     struct record *found =
         bsearch(&wanted, records->all.items, records->all.count, sizeof wanted, by_message);
-    if (found != NULL) {
+    if (found != NULL &&
+        memcmp(&arrival->digest, &(struct ph_content_digest){0}, sizeof arrival->digest) != 0) {
         found->has_message = true;
     }
     return PH_OK;

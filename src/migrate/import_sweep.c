@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/subscriptions.h"
+#include "migrate/merge/removed.h"
 #include "migrate/message_sink.h"
 #include "store/message/id.h"
 #include "store/message/state.h"
@@ -472,6 +473,9 @@ static int remove_messages(struct ph_import_sweep *request, struct sweep *sweep,
                    : expunge(link->mailboxes, request->by, link->mailbox, ids, count, &found, err));
         request->removed += found;
     }
+    PH_TRY(request->is_dry ? PH_OK
+                           : ph_removed_note(link->mailboxes, link->mailbox->user, sweep->gone.items,
+                                             sweep->gone.count, err));
     for (size_t at = 0; !request->is_dry && at < sweep->records.count; at += CHUNK) {
         const size_t count = sweep->records.count - at < CHUNK ? sweep->records.count - at : CHUNK;
         PH_TRY(remove_records(link, sweep->records.items + at, count, err));

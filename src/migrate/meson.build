@@ -5,6 +5,7 @@ sources = files(
   'digest_count.c',
   'merge/digest.c',
   'merge/inventory.c',
+  'merge/removed.c',
   'merge/returned.c',
   'merge/tally.c',
   'export.c',

@@ -202,3 +202,110 @@ def test_a_site_restore_recognizes_a_message_that_was_restored_and_moved(server,
     server.cli("restore", tmp_path / "backup", "--force")
     server.start()
     assert (subjects(server, b"INBOX"), subjects(server, b"Work"), vault(server)) == (SUBJECTS[1:], ["a"], [])
+
+
+def restore_site(server, directory):
+    server.stop()
+    lines = server.cli("restore", directory, "--force").stdout.decode()
+    server.start()
+    return lines
+
+
+def purge(server, subject):
+    [one] = [one for one in ask(server, "deleted", "list", ALICE) if one["subject"] == subject]
+    server.cli("deleted", "purge", ALICE, one["id"], "--yes")
+
+
+@pytest.mark.asan
+@pytest.mark.parametrize("way", ["site", "domain"])
+def test_mail_that_an_administrator_removed_returns_only_with_its_user(server, restore, tmp_path, way):
+    def restore_all():
+        if way == "site":
+            return restore_site(server, tmp_path / "backup")
+        return server.cli("restore", tmp_path / "backup", "--domain", DOMAIN).stdout.decode()
+
+    run(server, b"CREATE Work", b"SELECT INBOX", b"COPY 1 Work")
+    restore()
+    for number in b"1", b"4":  # so that it has had three ids
+        expunge(server, number)
+        restore(ALICE)
+    assert [any(row[3]) for row in arrivals(server)] == [True, True]
+    server.cli("search", "--subject", "a", "--delete", "--yes")
+    assert {row[3].rstrip(b"\0") for row in arrivals(server)} == {b"", b"removed"}
+    expunge(server, b"1:2")
+    purge(server, "b")
+    server.cli("deleted", "purge", ALICE, "--days", "0", "--yes")
+    for _ in range(2):
+        lines = restore_all()
+        assert "2 messages: removed by an administrator" in lines and "1 message: removed by an administrator" in lines
+        assert (subjects(server, b"INBOX"), subjects(server, b"Work")) == (["c", "d"], [])
+    assert restore(ALICE)["total"]["restored"] == 3
+    server.cli("backup", tmp_path / "backup", "--keep", "2")
+    expunge(server, b"1:*")
+    restore_all()
+    assert (subjects(server, b"INBOX"), subjects(server, b"Work")) == (SUBJECTS, ["a"])
+
+
+def test_a_purge_that_removes_nothing_keeps_no_mail_away(server, restore, tmp_path):
+    restore()
+    expunge(server, b"1:2")
+    ids = [one["id"] for one in ask(server, "deleted", "list", ALICE)]
+    server.cli("deleted", "restore", ALICE, ids[0])
+    server.cli("deleted", "purge", ALICE, ids[0], "--yes", check=False)
+    server.cli("hold", "add", ALICE, "--reason", "case 1")
+    assert server.cli("deleted", "purge", ALICE, ids[1], "--yes", check=False).returncode != 0
+    expunge(server, b"1:*")
+    server.cli("restore", tmp_path / "backup", "--domain", DOMAIN)
+    assert subjects(server, b"INBOX") == SUBJECTS
+
+
+def test_a_site_restore_leaves_out_what_the_source_of_an_import_has_deleted(server, restore, tmp_path):
+    source = tmp_path / "source"
+    for name in "cur", "new", "tmp":
+        (source / name).mkdir(parents=True)
+    for name in "xy":
+        (source / f"cur/1700000000.{name}.host:2,").write_bytes(letter(name))
+    server.cli("import", ALICE, source, "--delete")
+    restore()
+    (source / "cur/1700000000.x.host:2,").unlink()
+    server.cli("import", ALICE, source, "--delete")
+    restore_site(server, tmp_path / "backup")
+    assert (subjects(server, b"INBOX"), vault(server)) == ([*SUBJECTS, "y"], ["x"])
+    assert undelete(server) == (1, 0)
+
+
+@pytest.mark.asan
+def test_a_site_restore_recognizes_a_move_to_another_account(server, restore, tmp_path):
+    carol = f"carol@{DOMAIN}"
+    shared, third = (b'"Other Users.%s.INBOX"' % user.replace(".", "_").encode() for user in (BOB, carol))
+    for user in BOB, carol:
+        server.user_add(user, PASSWORD)
+        server.cli("mailbox", "grant", user, "INBOX", ALICE, "lrswite")
+    append(server, b"INBOX", "moved", "both", "copied", "purged", "unclear", user=BOB)
+    run(server, b"SELECT " + shared, b"COPY 2,4 INBOX", b"COPY 5 " + third)  # copies keep their id
+    restore()
+    run(server, b"CREATE Mine", b"SELECT " + shared, b"COPY 3 Mine", b"MOVE 1:2,5 Mine")
+    expunge(server, b"2", shared)
+    expunge(server, b"1", third)
+    server.cli("deleted", "purge", "--days", "0", "--yes")
+    expunge(server, b"1", shared)
+    run(server, b"SELECT INBOX", b"MOVE 6 Mine")
+    for _ in range(2):
+        restore_site(server, tmp_path / "backup")
+        assert subjects(server, b"INBOX", BOB) == ["copied", "purged", "unclear"]
+        assert subjects(server, b"INBOX", carol) == ["unclear"]
+        assert subjects(server, b"Mine") == ["both", "copied", "moved", "purged", "unclear"]
+
+
+def test_a_deletion_after_the_former_primary_has_restored_the_message_wins(stack, server, restore):
+    target = store(stack, VAULT)
+    restore()
+    migrate(server, target)
+    expunge(server, b"1")
+    restore(ALICE)
+    server.stop()
+    release(target)
+    target.start()
+    expunge(target, b"1")
+    assert recover(target, server.data_dir)["messages"] == 0
+    assert (subjects(target, b"INBOX"), vault(target)) == (SUBJECTS[1:], ["a"])

@@ -183,10 +183,12 @@ class Store:
             self.mail[person, subject] = dataclasses.replace(mail, vault=(0, 0))
 
     def undelete(self, person, subject, count):
-        """Each of the COUNT returns, but an equal message that the account has got after a deletion may stand for one."""
+        """Each of the COUNT returns, but a copy that a merge has brought back may stand for another copy of the same message."""
         mail = self.mail[person, subject]
         first = min((event.time for event in mail.events if event.kind == "delete"), default=0)
-        later = total([event for event in mail.events if event.time > first], "new", "copy", "import", "return")
+        since = [event for event in mail.events if event.time > first]
+        is_merged = total(mail.events, "copy") and total(since, "import", "return")
+        later = total(since, "copy", "import", "return") if is_merged else 0
         most = min(mail.count + count, max(mail.ceiling, mail.count))
         least = max(mail.count, 1) if self.is_stale(mail) else most - min(later, mail.count, count)
         self.expect(person, subject, mail, (least, most), "return", selected=count)

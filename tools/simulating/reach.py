@@ -18,6 +18,7 @@ OUT_OF_REACH = {
     "ACME and LDAP are not simulated": "ACME_STATE_* DIRECTORY_LINK_*",
     "mail leaves through a relay, so no MTA-STS policy is fetched": "STS_POLICY_*",
     "no plan repeats an import": "IMPORTED_ABSENT IMPORTED_GET IMPORTED_LIST IMPORTED_SET_FLAGS",
+    "no plan removes mail by `search --delete`, `import --delete` or `deleted purge` with an id": "ARRIVAL_GET",
     "JMAP push needs a real HTTP connection": "PUSH_NOTICE_* CHANGE_LOG_ADDED",
     "they are for the rows and tables of James or of an earlier release":
         "METADATA_FILL_* METADATA_GET_* METADATA_PREVIEW_* EMAIL_INDEX_REMOVE_SEEN* EMAIL_INDEX_REMOVE_FROM_THREAD POP3_METADATA_LIST "

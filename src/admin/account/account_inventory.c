@@ -50,8 +50,12 @@ int ph_account_inventory_read(const struct ph_admin_peer *store, const char *use
     struct ph_packed_copy packed;
     for (size_t at = 0; at + sizeof packed <= content.len; at += sizeof packed) {
         memcpy(&packed, content.ptr + at, sizeof packed);
-        const struct ph_copy copy = {packed.arrival.message_id, packed.arrival.origin, packed.arrival.digest,
-                                     (uint32_t)packed.mailbox, packed.uid};
+        const struct ph_copy copy = {packed.arrival.message_id,
+                                     packed.arrival.origin,
+                                     packed.arrival.digest,
+                                     (uint32_t)packed.mailbox,
+                                     packed.uid,
+                                     .saved_ms = packed.saved_ms};
         if (packed.mailbox == PH_NO_MAILBOX) {
             ph_array_push(&inventory->gone, copy);
         } else if (packed.mailbox >= inventory->mailboxes.count) {

@@ -20,13 +20,15 @@ struct ph_packed_copy {
     struct ph_arrival arrival;
     uint64_t uid;
     uint64_t mailbox;
+    int64_t saved_ms;
 };
 
 enum { PH_PACKED_DIGESTS_MAX = 256 };
 
 static inline struct ph_packed_copy ph_copy_pack(const struct ph_copy *copy)
 {
-    return (struct ph_packed_copy){{copy->id, copy->origin, copy->digest}, copy->uid, copy->mailbox};
+    return (struct ph_packed_copy){
+        {copy->id, copy->origin, copy->digest}, copy->uid, copy->mailbox, copy->saved_ms};
 }
 
 /* Like ph_inventory_read, without PH_INVENTORY_SALVAGE. */

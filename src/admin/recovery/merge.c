@@ -4,7 +4,6 @@
 
 #include <inttypes.h>
 
-#include "account/ids.h"
 #include "admin/recovery/merge_copy.h"
 #include "base/local.h"
 #include "base/mem.h"
@@ -12,7 +11,11 @@
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/subscriptions.h"
+#include "migrate/merge/removed.h"
 #include "migrate/store/baseline.h"
+
+/* Why a copy that the live account lacks is not added. */
+enum absence { UNEXPLAINED, REMOVED, IN_ANOTHER_ACCOUNT };
 
 /* Copies of the source, and their partners in the live store. */
 struct pairing {
@@ -21,6 +24,7 @@ struct pairing {
     bool *is_known; /* by the baseline */
     struct ph_copy **partners;
     struct ph_copy **leaving; /* the copy in the live vault that a missing message replaces */
+    enum absence *absences;
 };
 
 struct run {
@@ -154,9 +158,12 @@ static const char *choose_name(struct run *run, uint32_t index)
 
 static void begin_pairing(struct run *run, struct pairing *p, struct ph_copy *copies, size_t count)
 {
-    *p = (struct pairing){copies, count, ph_arena_zalloc(&run->arena, count + 1),
+    *p = (struct pairing){copies,
+                          count,
+                          ph_arena_zalloc(&run->arena, count + 1),
                           ph_arena_zalloc(&run->arena, (count + 1) * sizeof(struct ph_copy *)),
-                          ph_arena_zalloc(&run->arena, (count + 1) * sizeof(struct ph_copy *))};
+                          ph_arena_zalloc(&run->arena, (count + 1) * sizeof(struct ph_copy *)),
+                          ph_arena_zalloc(&run->arena, (count + 1) * sizeof(enum absence))};
     for (size_t i = 0; i < count; i++) {
         p->is_known[i] = is_known(run->merge, &copies[i]);
     }
@@ -217,6 +224,56 @@ static int subtract_digests(struct run *run)
     return PH_OK;
 }
 
+/* A note that the source has too does not count: a copy that it has nevertheless was kept, or was brought back on purpose. */
+static void subtract_removed(struct run *run)
+{
+    enum { ID_BYTES = sizeof(struct ph_uuid) };
+    json_auto_t *earlier = json_object();
+    json_auto_t *removed = json_object();
+    for (size_t i = 0; i < run->source.gone.count; i++) {
+        const struct ph_copy *note = &run->source.gone.items[i];
+        if (ph_removed_is_note(note)) {
+            json_object_setn_new_nocheck(earlier, (const char *)note->id.b, ID_BYTES, json_true());
+        }
+    }
+    for (size_t i = 0; i < run->live.gone.count; i++) {
+        const struct ph_copy *note = &run->live.gone.items[i];
+        if (ph_removed_is_note(note) &&
+            json_object_getn(earlier, (const char *)note->id.b, ID_BYTES) == NULL) {
+            json_object_setn_new_nocheck(removed, (const char *)note->origin.b, ID_BYTES, json_true());
+        }
+    }
+    for (size_t i = 0; i < run->mail.count; i++) {
+        struct ph_copy *copy = &run->mail.copies[i];
+        /* The note of a message without an arrival has its id, even if its UIDL gives it another origin. */
+        if (!copy->is_paired && (json_object_getn(removed, (const char *)copy->origin.b, ID_BYTES) != NULL ||
+                                 json_object_getn(removed, (const char *)copy->id.b, ID_BYTES) != NULL)) {
+            copy->is_paired = true;
+            run->mail.absences[i] = REMOVED;
+        }
+    }
+}
+
+/* A move leaves no copy in the vault, so this follows subtract_deleted. */
+static int subtract_moved(struct run *run)
+{
+    for (size_t i = 0; i < run->mail.count; i++) {
+        struct ph_copy *copy = &run->mail.copies[i];
+        if (!copy->is_paired) {
+            PH_TRY(run->merge->has_moved(run->merge->ctx, &copy->id, &copy->is_paired));
+            run->mail.absences[i] = copy->is_paired ? IN_ANOTHER_ACCOUNT : UNEXPLAINED;
+        }
+    }
+    return PH_OK;
+}
+
+/* Tests whether the source added COPY after the live store deleted DELETED. Without the time of that, the ids decide. */
+static bool is_added_later(const struct ph_copy *copy, const struct ph_copy *deleted)
+{
+    return ph_uuid_compare(&deleted->id, &copy->id) < 0 &&
+           (!ph_uuid_is_time(&copy->id) || deleted->saved_ms <= (int64_t)(ph_uuid_unix_us(&copy->id) / 1000));
+}
+
 /* With a baseline, a message that the live store has deleted stays deleted, unless the source added its copy later. */
 static void subtract_deleted(struct run *run, struct ph_tally *tally, unsigned identity)
 {
@@ -229,7 +286,7 @@ static void subtract_deleted(struct run *run, struct ph_tally *tally, unsigned i
             continue;
         }
         p->partners[i] = NULL;
-        if (run->merge->baseline == NULL || ph_uuid_compare(&partner->id, &p->copies[i].id) < 0) {
+        if (run->merge->baseline == NULL || is_added_later(&p->copies[i], partner)) {
             p->leaving[i] = partner;
         }
     }
@@ -254,8 +311,12 @@ static int pair(struct run *run)
     run->in_vault = (struct ph_tally){live->deleted.items, live->deleted.count};
     run->gone = (struct ph_tally){live->gone.items, live->gone.count};
     subtract_origins(&run->mail, &run->in_mailboxes, run->targets);
+    if (run->merge->keeps_removals) {
+        subtract_removed(run);
+    }
     PH_TRY(subtract_digests(run));
     subtract_deleted(run, &run->in_vault, PH_BY_ORIGIN);
+    PH_TRY(run->merge->has_moved != NULL ? subtract_moved(run) : PH_OK);
     if (run->merge->baseline != NULL) {
         subtract_deleted(run, &run->gone, PH_BY_ORIGIN);
         subtract_origins(&run->deleted, &run->in_vault, run->vaults);
@@ -291,6 +352,8 @@ static void survey(struct run *run, const struct pairing *p, size_t first, uint3
                 message.vault_message_id = leaving->id;
             }
             ph_array_push(&folder->missing, message);
+        } else if (p->absences[i] != UNEXPLAINED) {
+            *(p->absences[i] == REMOVED ? &folder->counts.removed : &folder->counts.moved) += 1;
         } else if (p->partners[i] != NULL && p->partners[i]->mailbox != PH_NO_MAILBOX) {
             const bool has_stayed =
                 ph_bytes_eq(ph_bytes_str(live[p->partners[i]->mailbox].name), folder->from.name);
@@ -371,7 +434,8 @@ static int begin_run(struct run *run, unsigned options)
     ph_inventory_init(source);
     ph_inventory_init(&run->live);
     source->options = PH_INVENTORY_SALVAGE | options;
-    run->live.options = PH_INVENTORY_NO_UIDS | options;
+    run->live.options =
+        PH_INVENTORY_NO_UIDS | options | (merge->baseline != NULL ? PH_INVENTORY_DELETION_TIMES : 0);
     PH_TRY(ph_inventory_read(merge->source->mailboxes, merge->account, source, run->err));
     begin_pairing(run, &run->mail, source->copies.items, source->copies.count);
     begin_pairing(run, &run->deleted, source->deleted.items,
@@ -432,54 +496,4 @@ int ph_merge_account(const struct ph_merge *merge, struct ph_error *err)
         put_keys(&run);
     }
     return result;
-}
-
-/* ---- A site ---- */
-
-struct site {
-    const struct ph_merge *merge;
-    const struct ph_admin *live;
-    const char *user; /* at hand */
-    struct ph_error *err;
-};
-
-static void on_mailbox(void *ctx, const char *user, const char *name, const struct ph_merge_counts *counts)
-{
-    const struct ph_merge *merge = ((struct site *)ctx)->merge;
-    merge->mailbox_done(merge->ctx, user, name, counts);
-}
-
-static void on_problem(void *ctx, const char *where, const char *text)
-{
-    const struct site *site = ctx;
-    PH_LOCAL_ARENA(arena);
-    site->merge->problem(site->merge->ctx, ph_arena_printf(&arena, "%s %s", site->user, where), text);
-}
-
-static int merge_user(struct ph_id user, void *ctx)
-{
-    struct site *site = ctx;
-    int result = ph_user_check(site->live->accounts, user, site->err);
-    if (result != PH_OK) {
-        return result == PH_ENOTFOUND ? PH_OK : result;
-    }
-    PH_LOCAL_ARENA(arena);
-    struct ph_merge merge = *site->merge;
-    merge.account = user;
-    merge.user = site->user = ph_arena_strdup(&arena, ph_user_name(site->live->accounts, user));
-    merge.ctx = site;
-    merge.mailbox_done = on_mailbox;
-    merge.problem = on_problem;
-    result = ph_merge_account(&merge, site->err);
-    if (result == PH_ENOTFOUND || result == PH_EINVALID || result == PH_ECONFLICT || result == PH_ECORRUPT) {
-        site->merge->problem(site->merge->ctx, merge.user, site->err->text);
-        return PH_OK;
-    }
-    return result;
-}
-
-int ph_merge_site(const struct ph_merge *merge, const struct ph_admin *live, struct ph_error *err)
-{
-    return ph_user_list(merge->source->accounts, PH_BYTES(""), merge_user,
-                        &(struct site){merge, live, NULL, err}, err);
 }

@@ -10,6 +10,7 @@
 #include "auth/credential/valid_after.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_import.h"
+#include "base/plural.h"
 #include "base/thread.h"
 
 struct run {
@@ -179,7 +180,7 @@ static int add_login(struct run *run)
     PH_TRY(
         ph_restore_ask_store(r, &r->options->live, "import user", arguments, ph_buf_view(&record), &answer));
     if (ph_json_flag(answer, "exists")) {
-        return ph_fail(r->err, PH_EBUSY, "another command has added %.120s meanwhile: try again", a->user);
+        return ph_fail(r->err, PH_EBUSY, "another command has just added %.120s: try again", a->user);
     }
     ph_restore_report(r, PH_RESTORE_PROGRESS, a->user,
                       ph_restore_text(r, "the user %s added with %s", r->options->is_dry ? "would be" : "was",
@@ -267,6 +268,11 @@ static void on_mailbox(void *ctx, const char *user, const char *name, const stru
                         "%" PRIu64 " in the backup, %" PRIu64 " %s, %" PRIu64 " present, %" PRIu64 " moved",
                         counts->found, counts->restored, r->options->is_dry ? "to restore" : "restored",
                         counts->present, counts->moved));
+    if (counts->removed > 0) {
+        ph_restore_skip(
+            r, ph_restore_text(r, "%s %s", user, name), PH_PLURAL(counts->removed, "message"),
+            "removed by an administrator after the backup; `restore --user` brings such mail back");
+    }
 }
 
 static void on_problem(void *ctx, const char *where, const char *text)
@@ -313,6 +319,7 @@ int ph_restore_mail(struct ph_restore *r, struct ph_restore_account *a)
         .mailbox = r->options->mailbox,
         .is_dry = r->options->is_dry,
         .is_user_missing = r->options->is_dry && a->is_missing,
+        .keeps_removals = r->domain != NULL,
         .spool_directory = r->options->spool_directory,
         .ctx = &run,
         .mailbox_done = on_mailbox,

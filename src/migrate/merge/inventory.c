@@ -114,12 +114,17 @@ static int add_row(const struct ph_message_row *row, void *ctx, struct ph_error 
 {
     (void)err;
     struct reading *r = ctx;
-    ph_array_push(&r->found, (struct ph_copy){.id = row->message_id, .uid = row->uid});
+    ph_array_push(&r->found, (struct ph_copy){.id = row->message_id,
+                                              .uid = row->uid,
+                                              .saved_ms = row->has_save_date ? row->save_date_ms : 0});
     return PH_OK;
 }
 
-static int list_messages(struct reading *r, const struct ph_uuid *mailbox)
+static int list_messages(struct reading *r, const struct ph_uuid *mailbox, bool is_vault)
 {
+    const unsigned options = r->inventory->options;
+    const bool needs_rows =
+        (options & PH_INVENTORY_NO_UIDS) == 0 || (is_vault && (options & PH_INVENTORY_DELETION_TIMES) != 0);
     PH_LOCAL_HEAP struct ph_pop3_entry *entries = NULL;
     PH_LOCAL(ph_pop3_uidls_free) struct ph_pop3_uidls uidls = {0};
     size_t count = 0;
@@ -128,8 +133,7 @@ static int list_messages(struct reading *r, const struct ph_uuid *mailbox)
         ph_listing_read(r->mailboxes, mailbox, SIZE_MAX, &entries, &count, &uidls, NULL, r->err);
     PH_TRY(is_skipped(r, listed) ? PH_OK : listed);
     count = listed == PH_OK ? count : 0;
-    if ((r->inventory->options & PH_INVENTORY_SALVAGE) != 0 ||
-        (count > 0 && (r->inventory->options & PH_INVENTORY_NO_UIDS) == 0)) {
+    if ((options & PH_INVENTORY_SALVAGE) != 0 || (count > 0 && needs_rows)) {
         const int result =
             ph_store_message_listing(ph_mailboxes_db(r->mailboxes), mailbox,
                                      &(struct ph_listing_run){1, INT64_MAX}, 1, 0, add_row, r, r->err);
@@ -166,7 +170,7 @@ static int add_mailbox(const struct ph_mailbox *mailbox, void *ctx)
         PH_TRY(result == PH_ENOTFOUND ? PH_OK : skip_damage(r, result));
         one.is_shared = result == PH_OK && count > 1;
     }
-    PH_TRY(list_messages(r, &mailbox->id));
+    PH_TRY(list_messages(r, &mailbox->id, one.is_vault));
     for (size_t i = 0; i < r->found.count; i++) {
         struct ph_copy copy = r->found.items[i];
         if (!copy.is_paired && (inventory->options & PH_INVENTORY_SALVAGE) == 0) {

@@ -22,6 +22,8 @@ enum ph_inventory_option {
     PH_INVENTORY_NO_UIDS = 1, /* saves a listing; the copies are then ordered by id */
     PH_INVENTORY_SHARES = 2,
     PH_INVENTORY_SALVAGE = 4, /* reads what a damaged SQLite database still has */
+    PH_INVENTORY_DELETION_TIMES =
+        8, /* lists the vault even with PH_INVENTORY_NO_UIDS, which sets `saved_ms` */
 };
 
 struct ph_inventory {

@@ -18,7 +18,8 @@ struct ph_copy {
     uint32_t
         mailbox; /* for the account, an index into its inventory; for a source, the same of the mailbox that it goes to */
     uint64_t uid;
-    bool is_paired; /* a caller sets it for a copy that must not be taken */
+    bool is_paired;   /* a caller sets it for a copy that must not be taken */
+    int64_t saved_ms; /* in the vault, when it was deleted; see PH_INVENTORY_DELETION_TIMES */
 };
 
 enum { PH_NO_MAILBOX = INT32_MAX };

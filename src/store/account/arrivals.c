@@ -12,12 +12,9 @@ void ph_store_arrival_put(struct ph_plan *plan, struct ph_id account, const stru
                 ph_blob(ph_bytes_of(arrival->digest.b, sizeof arrival->digest.b)));
 }
 
-int ph_store_arrivals_list(struct ph_db *db, struct ph_id account,
-                           int (*each)(const struct ph_arrival *arrival, void *ctx), void *ctx,
-                           struct ph_error *err)
+static int take_rows(struct ph_rows *rows, int (*each)(const struct ph_arrival *arrival, void *ctx),
+                     void *ctx, struct ph_error *err)
 {
-    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
-    PH_TRY(ph_db_query(db, &rows, err, PH_STMT_ARRIVAL_LIST, ph_text(account.text)));
     int result = PH_OK;
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_arrival arrival = {0};
@@ -30,6 +27,24 @@ int ph_store_arrivals_list(struct ph_db *db, struct ph_id account,
         }
     }
     return result;
+}
+
+int ph_store_arrivals_list(struct ph_db *db, struct ph_id account,
+                           int (*each)(const struct ph_arrival *arrival, void *ctx), void *ctx,
+                           struct ph_error *err)
+{
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
+    PH_TRY(ph_db_query(db, &rows, err, PH_STMT_ARRIVAL_LIST, ph_text(account.text)));
+    return take_rows(rows, each, ctx, err);
+}
+
+int ph_store_arrival_get(struct ph_db *db, struct ph_id account, const struct ph_uuid *id,
+                         int (*each)(const struct ph_arrival *arrival, void *ctx), void *ctx,
+                         struct ph_error *err)
+{
+    PH_LOCAL(ph_rows_end) struct ph_rows *rows = NULL;
+    PH_TRY(ph_db_query(db, &rows, err, PH_STMT_ARRIVAL_GET, ph_text(account.text), ph_uuid_value(id)));
+    return take_rows(rows, each, ctx, err);
 }
 
 void ph_store_arrivals_remove(struct ph_plan *plan, struct ph_id account)

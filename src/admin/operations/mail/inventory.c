@@ -27,7 +27,7 @@ int ph_op_import_inventory(struct ph_operation *op)
     PH_LOCAL(ph_inventory_fini) struct ph_inventory inventory;
     ph_inventory_init(&inventory);
     inventory.options = (unsigned)ph_json_number(op->request->arguments, "options") &
-                        (PH_INVENTORY_NO_UIDS | PH_INVENTORY_SHARES);
+                        (PH_INVENTORY_NO_UIDS | PH_INVENTORY_SHARES | PH_INVENTORY_DELETION_TIMES);
     PH_TRY(ph_inventory_read(op->admin->mailboxes, user, &inventory, op->err));
     for (size_t i = 0; i < inventory.mailboxes.count; i++) {
         const struct ph_inventory_mailbox *mailbox = &inventory.mailboxes.items[i];

@@ -6,6 +6,7 @@
 #include "admin/operations/mail/search_match.h"
 #include "base/local.h"
 #include "mailbox/hidden.h"
+#include "migrate/merge/removed.h"
 #include "store/message/state.h"
 
 enum { READ_BYTES = 65536 };
@@ -192,6 +193,14 @@ static int delete_everywhere(struct selection *selection)
         PH_TRY(open_place(selection, true));
         PH_TRY(expunge(selection, false, outcomes));
     }
+    struct ph_uuid found[PH_SEARCH_BATCH_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < selection->count; i++) {
+        found[count] = selection->ids[i];
+        count += outcomes[i] != NULL ? 1 : 0;
+    }
+    PH_TRY(ph_removed_note(selection->op->admin->mailboxes, selection->place.user, found, count,
+                           selection->op->err));
     for (size_t i = 0; i < selection->count; i++) {
         PH_TRY(put_item(selection, i, "outcome", json_string(outcomes[i] == NULL ? "missing" : outcomes[i])));
     }

@@ -10,6 +10,7 @@
 #include "db/evidence.h"
 #include "db/trusted_date.h"
 #include "mailbox/separator.h"
+#include "migrate/merge/removed.h"
 #include "migrate/merge/returned.h"
 #include "mime/address.h"
 #include "mime/header.h"
@@ -292,6 +293,25 @@ static int purge_user(struct ph_id user, void *ctx)
     return ph_op_went_on(op, &progress);
 }
 
+/* The first FOUND of the ids are in the vault. */
+struct named {
+    struct ph_uuid *ids;
+    size_t count;
+    size_t found;
+};
+
+static int find_named(const struct ph_vault_item *item, void *ctx)
+{
+    struct named *named = ctx;
+    for (size_t i = named->found; i < named->count; i++) {
+        if (ph_uuid_eq(&named->ids[i], &item->id)) {
+            named->ids[i] = named->ids[named->found];
+            named->ids[named->found++] = item->id;
+        }
+    }
+    return PH_OK;
+}
+
 static int purge_some(struct ph_operation *op)
 {
     struct ph_id user;
@@ -307,9 +327,11 @@ static int purge_some(struct ph_operation *op)
     if (result != PH_OK || op->is_rehearsal) {
         return result;
     }
+    struct named named = {ids, count};
+    PH_TRY(ph_vault_list(op->admin->mailboxes, user, find_named, &named, op->err));
     result = ph_vault_remove(op->admin->mailboxes, user, ids, count, &deleted, op->err);
     json_object_set_new(op->result, "deleted", json_integer((json_int_t)deleted));
-    return result;
+    return result == PH_OK ? ph_removed_note(op->admin->mailboxes, user, ids, named.found, op->err) : result;
 }
 
 int ph_op_deleted_purge(struct ph_operation *op)
