@@ -172,7 +172,7 @@ struct meanings {
     struct ph_accounts *accounts;
     struct ph_arena *arena;
     PH_ARRAY(struct meaning) list;
-    /* Of the address whose holders are being added: */
+    /* These describe the address whose holders are being added: */
     struct ph_bytes address;
     struct ph_bytes subaddress;
     uint64_t until_us;

@@ -22,6 +22,9 @@ struct ph_granted {
     struct ph_bytes value; /* if set, the note is only about this value of a rule */
 };
 
+/* The key of a user's note that their password was changed. With a value, a file has replaced only that hash. */
+#define PH_WITHDRAWN_PASSWORD PH_BYTES("password")
+
 /* The kind of a mapping of TYPE. */
 int ph_kind_of_mapping(enum ph_mapping_type type);
 

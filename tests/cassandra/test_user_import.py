@@ -52,9 +52,11 @@ def test_a_shared_keyspace_takes_only_what_james_verifies(store):
     assert totals == {"added": 1, "failed": 1} and "James" in messages[2]
     before = exported(store)
     data = store.cli("user", "export").stdout
+    assert run_import(store, "user", "ida@example.org:{PLAIN}long enough\n") == ({"unchanged": 1}, {})
+    assert run_import(store, "user", data, "--update") == ({"unchanged": 1}, {})
+    assert exported(store) == before and accepts(store, "ida@example.org", "long enough")
     store.user_remove("ida@example.org")
     assert run_import(store, "user", data)[0] == {"skipped": 1}
     store.user_add("ida@example.org", "another password")
-    assert run_import(store, "user", data, "--update") == ({"updated": 1}, {})
-    assert exported(store) == before
-    assert accepts(store, "ida@example.org", "long enough")
+    assert run_import(store, "user", data, "--update")[0] == {"skipped": 1}
+    assert accepts(store, "ida@example.org", "another password")

@@ -57,14 +57,16 @@ def check_upgrade_and_repeat(server):
     before = exported(server)
     totals, messages = run_import(server, "user", text)
     assert totals == {"kept": 3}
-    assert "password" in messages[1] and "--update" in messages[2] and "quota_bytes" in messages[3]
-    assert run_import(server, "user", text, "--update", "--dry-run") == ({"updated": 3}, {})
+    assert "--update" in messages[1] and "user passwd" in messages[2] and "quota_bytes" in messages[3]
+    assert run_import(server, "user", text, "--update", "--dry-run")[0] == {"updated": 2, "kept": 1}
     assert exported(server) == before
 
+    text = text.replace("kim's password", "kim's next password")
+    assert run_import(server, "user", text, "--update")[0] == {"updated": 2, "kept": 1}
     assert accepts(server, "jon@example.org", "changed since")
-    assert run_import(server, "user", text, "--update") == ({"updated": 3}, {})
-    assert not accepts(server, "jon@example.org", "changed since")
-    assert accepts(server, "jon@example.org", PASSWORD)
+    assert not accepts(server, "jon@example.org", PASSWORD)
+    assert accepts(server, "kim@example.org", "kim's next password")
+    assert not accepts(server, "kim@example.org", "kim's password")
     assert exported(server)["kim@example.org"]["quota_bytes"] == 2 << 20
 
 

@@ -29,6 +29,12 @@ static int find(const struct check *c, const struct ph_granted *item, const char
     return PH_OK;
 }
 
+/* Reports whether a file's line is for a user who exists. It is objected to if the address has had another user. */
+static bool is_about_holder(const struct check *c)
+{
+    return c->offer->is_stored && c->offer->as_of_us == 0;
+}
+
 /* The table of addresses also shows the removal of a user who has no note. In a keyspace shared with James, their id stays current. */
 static int check_address_row(const struct check *c)
 {
@@ -37,7 +43,10 @@ static int check_address_row(const struct check *c)
     const bool returns = ph_bytes_eq(c->returning, name) ||
                          (ph_bytes_eq(c->returning, ph_domain_of(name)) &&
                           ph_domain_tenure_start_us(c->accounts, c->returning) >= row.since_us);
-    if (!ph_id_is_set(row.previous) || row.since_us <= c->offer->as_of_us || returns ||
+    const bool is_of_rename =
+        is_about_holder(c) && !ph_id_eq(row.previous, row.id) &&
+        (ph_id_made_us(row.id) == 0 || ph_id_is_renamed(ph_accounts_states(c->accounts), row.id));
+    if (!ph_id_is_set(row.previous) || row.since_us <= c->offer->as_of_us || returns || is_of_rename ||
         (!ph_id_eq(row.previous, row.id) && ph_user_is_current(c->accounts, row.previous))) {
         return PH_OK;
     }
@@ -61,6 +70,9 @@ static int check_user(const struct check *c)
         c->out->reason =
             *renamed == NULL ? NULL : ph_arena_printf(c->arena, "it was renamed to %s", *renamed);
     }
+    if (c->out->reason != NULL && is_about_holder(c)) {
+        *c->out = (struct ph_objection){"the line may be that of an earlier user with this address"};
+    }
     return PH_OK;
 }
 
@@ -68,18 +80,18 @@ static int match_held(const struct ph_mapping *held, struct ph_bytes item, void 
 {
     const struct check *c = ctx;
     (void)item;
-    c->out->reason = ph_bytes_eq(held->target, c->item.key) ? "it is from before a lockdown" : c->out->reason;
+    if (ph_bytes_eq(held->target, c->item.key)) {
+        c->out->reason = "it is from before a lockdown";
+        c->out->command = c->offer->as_of_us == 0 ? NULL : c->out->command;
+    }
     return PH_OK;
 }
 
-/* A forward that a lockdown holds looks missing. The user's own copy opens nothing, and without it other forwards would take their mail. */
-static int check_forward(struct check *c)
+/* A mapping is the same item under each type. A forward that a lockdown holds looks missing. */
+static int check_mapping(struct check *c)
 {
     static const char *none[] = {NULL};
     const char **renamed = none;
-    if (ph_bytes_eq(c->item.subject, c->item.key)) {
-        return PH_OK;
-    }
     PH_TRY(c->offer->as_of_us == 0
                ? ph_withdrawn_list_renamed(c->accounts, c->item.subject, c->arena, &renamed, c->err)
                : PH_OK);
@@ -87,7 +99,11 @@ static int check_forward(struct check *c)
         const struct ph_id id = ph_user_id(c->accounts, ph_bytes_str(user));
         PH_TRY(ph_forwards_list_held(c->accounts, id, match_held, c, c->err));
     }
-    return find(c, &c->item, REMOVED);
+    for (unsigned type = 0; type <= PH_MAPPING_FORWARD; type++) {
+        c->item.kind = ph_kind_of_mapping(type);
+        PH_TRY(find(c, &c->item, REMOVED));
+    }
+    return PH_OK;
 }
 
 static const char *command_of_rule(const struct check *c)
@@ -138,14 +154,12 @@ int ph_removals_check(const struct ph_admin *admin, const struct ph_offer *offer
     case PH_RECORD_FORWARDS:
     case PH_RECORD_FORWARDED_BY:
         out->command = "alias add --type forward";
-        c.item.kind = PH_RECORD_FORWARDS;
-        return check_forward(&c);
+        /* The user's own copy opens nothing, and without it other forwards would take their mail. */
+        return ph_bytes_eq(c.item.subject, c.item.key) ? PH_OK : check_mapping(&c);
     case PH_RECORD_ALIASES:
-    case PH_RECORD_GROUPS: /* a target is the same under either type */
+    case PH_RECORD_GROUPS:
         out->command = offer->kind == PH_RECORD_GROUPS ? "alias add --type group" : "alias add";
-        PH_TRY(find(&c, &c.item, REMOVED));
-        c.item.kind = offer->kind == PH_RECORD_GROUPS ? PH_RECORD_ALIASES : PH_RECORD_GROUPS;
-        break;
+        return check_mapping(&c);
     case PH_RECORD_SHARES:
     case PH_RECORD_ACCESS_TO:
         out->command = ph_account_state_get(ph_accounts_states(c.accounts), PH_ACCOUNT_SHARED,

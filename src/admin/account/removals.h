@@ -19,12 +19,13 @@ struct ph_offer {
         as_of_us; /* when the source had it; an earlier removal does not count. 0: unknown, as for a file */
     /* The removed user or domain that the command names, or NULL. It returns with what ended only because it was removed. */
     const char *returning;
-    bool is_stored; /* the store has this rule, with another value */
+    bool is_stored; /* the store has this rule with another value, or this user with another password */
 };
 
 struct ph_objection {
-    const char *reason;     /* such as "it was removed"; NULL: the item may be added */
-    const char *command;    /* that adds it again, such as "alias add" */
+    const char *reason; /* such as "it was removed"; NULL: the item may be added */
+    const char
+        *command; /* that adds it again, such as "alias add"; NULL for a file that must not get such advice */
     const char *renamed_to; /* if that is the reason: the present address of the user whom a file names */
 };
 

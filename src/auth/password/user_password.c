@@ -12,6 +12,7 @@
 #include "account/directory/directory.h"
 #include "account/epoch.h"
 #include "account/ids.h"
+#include "account/withdrawn.h"
 #include "auth/credential/valid_after.h"
 #include "auth/password/james_password.h"
 #include "auth/sasl/scram.h"
@@ -200,6 +201,8 @@ int ph_user_set_password(struct ph_accounts *accounts, struct ph_id user, struct
     if (ph_epoch_of(ph_accounts_states(accounts), user) != epoch) {
         return ph_fail(err, PH_EDENIED, "the account was locked down during the change");
     }
+    const struct ph_granted former = {PH_RECORD_USER, ph_user_name(accounts, user), PH_WITHDRAWN_PASSWORD};
+    PH_TRY(ph_withdrawn_note(accounts, &former, err));
     PH_TRY(ph_user_approve_password(accounts, &row, err));
     PH_TRY(ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err));
     /* An approval that stays only takes memory. */

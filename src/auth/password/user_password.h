@@ -27,7 +27,7 @@ int ph_user_add(struct ph_accounts *accounts, struct ph_bytes address, struct ph
 /* Returns PH_EDENIED if the directory has the password of USER, and PH_ENOTFOUND if there is no such user. */
 int ph_user_check_local_password(struct ph_accounts *accounts, struct ph_id user,
                                  struct ph_error *err) PH_MUST_USE;
-/* Returns PH_EINVALID for the password that a lockdown holds. */
+/* Returns PH_EINVALID for the password that a lockdown holds. No file replaces the new password. */
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_id user, struct ph_bytes password,
                          struct ph_error *err) PH_MUST_USE;
 /* Replaces the hash in SEEN with a current one of PREPARED, the same password. A password that was set since the Unix time SEEN_US,

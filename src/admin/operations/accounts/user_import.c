@@ -11,6 +11,7 @@
 #include "account/customers.h"
 #include "account/domain_settings.h"
 #include "account/user_name.h"
+#include "account/withdrawn.h"
 #include "admin/account/user_adding.h"
 #include "admin/audit/audit.h"
 #include "admin/operations/accounts/account_list-private.h"
@@ -45,6 +46,7 @@ struct user {
     bool exists;
     bool has_password;
     bool is_same_password;
+    bool is_password_refused;
     struct ph_import_line *line;
     struct ph_quota_limits new_limits;
     struct ph_plan *plan; /* NULL: none was submitted */
@@ -76,6 +78,15 @@ static void add_warning(struct user *user, const char *warning)
     ph_import_append(&user->arena, &user->line->warnings, "; ", warning);
 }
 
+static void refuse_password(struct user *user, const char *reason)
+{
+    user->is_password_refused = true;
+    add_warning(user,
+                ph_arena_printf(&user->arena,
+                                "the password is not set, because %s: `posthouse user passwd` sets a new one",
+                                reason));
+}
+
 /* Returns 1 if OFFER would undo a removal, and warns of that. */
 static int skip(struct ph_operation *op, struct user *user, const char *what, const struct ph_offer *offer)
 {
@@ -89,11 +100,19 @@ static int check_new(struct ph_operation *op, struct user *user)
 {
     struct ph_accounts *accounts = op->admin->accounts;
     const struct ph_offer offer = {PH_RECORD_USER, {ph_arena_strdup(&user->arena, user->address)}};
-    /* `apply`, which sets "audit-each", has asked already. */
-    const int skipped = ph_op_flag(op, "audit-each") ? 0 : skip(op, user, "the user", &offer);
-    user->line->is_skipped = skipped == 1;
-    if (skipped != 0) {
-        return skipped == 1 ? PH_OK : skipped;
+    struct ph_objection objection;
+    PH_TRY(ph_removals_check(op->admin, &offer, &user->arena, &objection, &user->error));
+    /* `apply`, which sets "audit-each", may reuse the address of a renamed user. */
+    if (objection.reason != NULL && !ph_op_flag(op, "audit-each")) {
+        add_warning(user, ph_provision_describe(op, "the user", objection));
+        user->line->is_skipped = true;
+        return PH_OK;
+    }
+    if (objection.reason != NULL && user->has_password) {
+        refuse_password(user, "it may be that of an earlier user with this address");
+        user->row = (struct ph_user_row){.id = user->row.id};
+        user->plain = PH_BYTES("");
+        user->has_password = false;
     }
     const int result = ph_user_check_new(accounts, user->address, &user->error);
     PH_TRY(result == PH_ENOTFOUND ? ph_import_check_domain(op, user->address, &user->error) : PH_OK);
@@ -196,26 +215,53 @@ static bool may_be_stolen_password(struct ph_accounts *accounts, const struct us
            !(user->plain.len > 0 && ph_valid_after_has_old_password(accounts, user->row.id));
 }
 
+/* Returns the note that a file has replaced the hash in ROW. Its value is empty if ROW has no hash. */
+static struct ph_granted replacement_of(struct user *user, const struct ph_user_row *row)
+{
+    const struct ph_bytes hash = ph_credential_format(row, &user->arena).password;
+    return (struct ph_granted){PH_RECORD_USER, user->address, PH_WITHDRAWN_PASSWORD,
+                               .value =
+                                   ph_bytes_eq(hash, PH_BYTES(PH_FOREIGN_HASH_NONE)) ? PH_BYTES("") : hash};
+}
+
+static int refuse_former_password(struct ph_accounts *accounts, struct user *user)
+{
+    const struct ph_granted notes[] = {{PH_RECORD_USER, user->address, PH_WITHDRAWN_PASSWORD},
+                                       replacement_of(user, &user->row)};
+    bool is_changed = false;
+    for (size_t i = 0; !is_changed && i < sizeof notes / sizeof notes[0]; i++) {
+        PH_TRY(ph_withdrawn_find(accounts, &notes[i], PH_BYTES(""), &is_changed, &user->error));
+    }
+    if (ph_valid_after_is_old_hash(accounts, user->row.id, user->row.password) ||
+        may_be_stolen_password(accounts, user)) {
+        refuse_password(user, "it may be the one from before the lockdown");
+    } else if (is_changed) {
+        refuse_password(user, "it may be from before the last change");
+    }
+    return PH_OK;
+}
+
+/* Only the present password shows that a line is not that of an earlier holder of the address. */
+static int check_other_password(const struct batch *batch, struct user *user)
+{
+    const struct ph_offer offer = {
+        PH_RECORD_USER, {ph_arena_strdup(&user->arena, user->address)}, .is_stored = true};
+    const int skipped = skip(batch->op, user, "the user", &offer);
+    user->line->is_skipped = skipped == 1;
+    return skipped == 0   ? refuse_former_password(batch->op->admin->accounts, user)
+           : skipped == 1 ? PH_OK
+                          : skipped;
+}
+
 static int put_password(const struct batch *batch, struct user *user)
 {
     const struct ph_admin *admin = batch->op->admin;
-    if (!user->has_password || user->is_same_password) {
-        return PH_OK;
-    }
-    if (ph_valid_after_is_old_hash(admin->accounts, user->row.id, user->row.password)) {
-        add_warning(user, "the password is not set, because it is the one from before the lockdown");
-        return PH_OK;
-    }
-    if (batch->is_update && may_be_stolen_password(admin->accounts, user)) {
-        add_warning(
-            user,
-            "the password is not set, because it may be the one from before the lockdown: use `user passwd`");
-        return PH_OK;
-    }
     if (!may_replace(batch, user, "password (changed, or upgraded at a login)")) {
         return PH_OK;
     }
+    const struct ph_granted replaced = replacement_of(user, &user->stored);
     PH_TRY(ph_user_check_local_password(admin->accounts, user->row.id, &user->error));
+    PH_TRY(replaced.value.len > 0 ? ph_withdrawn_note(admin->accounts, &replaced, &user->error) : PH_OK);
     PH_TRY(ph_user_approve_password(admin->accounts, &user->row, &user->error));
     const int result = ph_store_user_set_password(admin->db, &user->row, &user->arena, &user->error);
     ph_auth_forget(admin->auth, user->row.id);
@@ -243,8 +289,10 @@ static int plan_user(const struct batch *batch, struct user *user, struct ph_pla
     struct ph_error *err = &user->error;
     ph_plan_init(plan, &user->arena);
     if (user->exists) {
-        PH_TRY(put_second_factor(batch, user));
-        return put_password(batch, user);
+        const bool differs = user->has_password && !user->is_same_password;
+        PH_TRY(differs ? check_other_password(batch, user) : PH_OK);
+        PH_TRY(is_good(user) ? put_second_factor(batch, user) : PH_OK);
+        return differs && is_good(user) && !user->is_password_refused ? put_password(batch, user) : PH_OK;
     }
     const struct ph_id id = ph_user_id(admin->accounts, user->address);
     const bool is_suspended = ph_json_flag(user->entry, "suspended");
@@ -419,7 +467,7 @@ static int report(struct ph_operation *op, struct user *user)
         return ph_op_item(op, item);
     }
     const char *outcome = line->is_skipped    ? "skipped"
-                          : !line->is_changed ? "unchanged"
+                          : !line->is_changed ? (user->is_password_refused ? "kept" : "unchanged")
                           : user->exists      ? "updated"
                                               : "added";
     if (line->kept != NULL) {
@@ -428,7 +476,8 @@ static int report(struct ph_operation *op, struct user *user)
                     ph_arena_printf(&user->arena,
                                     "the user exists; kept their %s; --update takes the values of the file",
                                     line->kept));
-    } else if (line->is_changed && !user->is_same_password && user->plain.len > 0) {
+    } else if (line->is_changed && !user->is_same_password && !user->is_password_refused &&
+               user->plain.len > 0) {
         add_warning(user, ph_op_password_warning(op, user->plain));
     }
     return ph_op_item(op, ph_op_outcome(user->entry, outcome, line->warnings));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Runs the plan of `apply` for a batch of `alias import` or `user import`. Unlike `apply`, an import goes on after a bad line.
+ * Runs the plan of `apply` for a batch of `alias import` or `user import`. Unlike `apply`, an import continues after a bad line.
  *
  * An entry of `alias import` for a user becomes a forward, one with several targets a group, and any other an alias.
  */

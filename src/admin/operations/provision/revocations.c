@@ -28,7 +28,7 @@ int ph_op_removals_check(struct ph_operation *op)
     PH_TRY(ph_removals_check(op->admin, &offer, &op->arena, &objection, op->err));
     if (objection.reason != NULL) {
         json_object_update_new(
-            op->result, json_pack("{s:s, s:s}", "reason", objection.reason, "command", objection.command));
+            op->result, json_pack("{s:s, s:s*}", "reason", objection.reason, "command", objection.command));
     }
     return PH_OK;
 }
@@ -122,6 +122,12 @@ bool ph_provision_skips_user(struct ph_provision_plan *plan, const json_t *node,
 
 /* ---- Mappings, rules and shares ---- */
 
+static const char *base_of(struct ph_operation *op, const char *name)
+{
+    return ph_arena_strdup(
+        &op->arena, ph_policy_base_address(ph_bytes_str(name), op->admin->subaddress_separator, &op->arena));
+}
+
 /* Returns the leaver who has the address NAME, also as an alias or a subaddress, or else NAME. */
 static const char *leaver_of(struct ph_operation *op, const char *name)
 {
@@ -142,8 +148,7 @@ static const char *refusal_of(struct ph_provision_plan *plan, const char *name, 
                               unsigned events)
 {
     struct ph_operation *op = plan->op;
-    const char *base = ph_arena_strdup(
-        &op->arena, ph_policy_base_address(ph_bytes_str(name), op->admin->subaddress_separator, &op->arena));
+    const char *base = base_of(op, name);
     const char *const holders[] = {name, base, part == PH_RULE_SUBJECT ? name : ph_provision_domain_of(name)};
     for (size_t i = 0; strchr(name, '@') != NULL && i < sizeof holders / sizeof holders[0]; i++) {
         if (ph_set_has(plan->skipped, holders[i]) &&
@@ -161,16 +166,23 @@ static const char *refusal_of(struct ph_provision_plan *plan, const char *name, 
                : NULL;
 }
 
-/* Reports whether the store has a grant of KIND with NAMES. */
+static bool is_mapping(int kind)
+{
+    return kind == PH_RECORD_ALIASES || kind == PH_RECORD_GROUPS || kind == PH_RECORD_FORWARDS;
+}
+
+/* Reports whether the store has a grant of KIND with NAMES. A mapping may have any type. */
 static bool is_granted(struct ph_provision_plan *plan, int kind, const char *const *names)
 {
     struct ph_operation *op = plan->op;
     const char *subject = names[PH_RULE_SUBJECT];
-    for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
-        if (kind == ph_kind_of_mapping(type)) {
-            return ph_provision_check(plan, NULL, subject,
-                                      ph_provision_read_mappings(op, subject, plan->stored_mappings)) &&
-                   ph_set_has(json_object_get(plan->stored_mappings[type], subject), names[PH_RULE_KEY]);
+    if (is_mapping(kind) &&
+        ph_provision_check(plan, NULL, subject,
+                           ph_provision_read_mappings(op, subject, plan->stored_mappings))) {
+        for (unsigned type = 0; type < PH_PROVISION_MAPPING_TYPES; type++) {
+            if (ph_set_has(json_object_get(plan->stored_mappings[type], subject), names[PH_RULE_KEY])) {
+                return true;
+            }
         }
     }
     if (kind == PH_RECORD_SHARES) {
@@ -192,13 +204,12 @@ static bool is_granted(struct ph_provision_plan *plan, int kind, const char *con
     return false;
 }
 
-/* Returns the present address of a renamed user who had NAME, if another user has it and the file lacks that address. Else returns NAME. */
-static const char *before_reuse(struct ph_provision_plan *plan, const char *name)
+/* Returns the present address of a renamed user who had NAME, if the file lacks that address. Else returns NAME. */
+static const char *follow_user(struct ph_provision_plan *plan, const char *name)
 {
     struct ph_operation *op = plan->op;
     const char **renamed = NULL;
     if (ph_name_held_since_us(op->admin->accounts, ph_bytes_str(name)) == 0 ||
-        !ph_provision_has_user(plan, name) ||
         !ph_provision_check(plan, NULL, name,
                             ph_withdrawn_list_renamed(op->admin->accounts, ph_bytes_str(name), &op->arena,
                                                       &renamed, op->err))) {
@@ -210,6 +221,12 @@ static const char *before_reuse(struct ph_provision_plan *plan, const char *name
     return *renamed != NULL ? *renamed : name;
 }
 
+static const char *before_reuse(struct ph_provision_plan *plan, const char *name)
+{
+    const char *present = follow_user(plan, name);
+    return present != name && ph_provision_has_user(plan, name) ? present : name;
+}
+
 /* Reports whether OFFER was written before a rename: the renamed user has it, and the file does not know their new address. */
 static bool is_of_renamed_user(struct ph_provision_plan *plan, const struct ph_offer *offer)
 {
@@ -219,6 +236,52 @@ static bool is_of_renamed_user(struct ph_provision_plan *plan, const struct ph_o
     return (present[PH_RULE_SUBJECT] != names[PH_RULE_SUBJECT] ||
             present[PH_RULE_KEY] != names[PH_RULE_KEY]) &&
            is_granted(plan, offer->kind, present);
+}
+
+/* Returns the address to which a rename of a user or a domain has changed NAME, if no user has NAME and the file lacks the new name. */
+static const char *new_name_of(struct ph_provision_plan *plan, const char *name)
+{
+    struct ph_operation *op = plan->op;
+    const char *domain = ph_provision_domain_of(name);
+    const char *base = base_of(op, name);
+    const char *present = follow_user(plan, name);
+    present = present != name ? present : follow_user(plan, base);
+    const struct ph_domain_rename *rename =
+        ph_domain_last_rename(ph_accounts_states(op->admin->accounts), ph_bytes_str(domain), &op->arena);
+    if (present == base && rename != NULL && ph_bytes_eq(rename->from, ph_bytes_str(domain))) {
+        const char *to = ph_arena_strdup(&op->arena, rename->to);
+        present = ph_set_has(plan->domains, to)
+                      ? base
+                      : ph_arena_printf(&op->arena, "%.*s%s", (int)(domain - name), name, to);
+    }
+    return present == base || (name[0] != '@' &&
+                               (ph_provision_has_user(plan, name) || ph_provision_has_user(plan, base)))
+               ? NULL
+               : present;
+}
+
+/* A mapping with a former address would be a second one, which no removal of the first ends. Only the alias to the new address is not.
+ * A line of an import has no type, so one for a removed user may have been their forward. */
+static struct ph_objection objection_to_names(struct ph_provision_plan *plan, const struct ph_offer *offer)
+{
+    struct ph_arena *arena = &plan->op->arena;
+    const char *const *names = offer->names;
+    for (unsigned part = PH_RULE_SUBJECT; part <= PH_RULE_KEY; part++) {
+        const char *present = new_name_of(plan, names[part]);
+        if (present != NULL && (part == PH_RULE_KEY || strcmp(present, names[PH_RULE_KEY]) != 0)) {
+            return (struct ph_objection){
+                ph_arena_printf(arena, "%s was renamed to %s", names[part], present)};
+        }
+    }
+    if (!plan->is_import || offer->kind == PH_RECORD_FORWARDS || names[PH_RULE_SUBJECT][0] == '@') {
+        return (struct ph_objection){0};
+    }
+    const struct ph_objection user =
+        objection_to(plan, &(struct ph_offer){PH_RECORD_USER, {names[PH_RULE_SUBJECT]}});
+    return (struct ph_objection){
+        user.reason == NULL || user.renamed_to != NULL
+            ? NULL
+            : ph_arena_printf(arena, "the user %s was removed", names[PH_RULE_SUBJECT])};
 }
 
 bool ph_provision_skips_grant(struct ph_provision_plan *plan, const struct ph_provision_grant *grant)
@@ -235,10 +298,13 @@ bool ph_provision_skips_grant(struct ph_provision_plan *plan, const struct ph_pr
                               ph_set_has(plan->users, offer->names[part]);
         const char *refusal =
             is_alias ? NULL : refusal_of(plan, offer->names[part], part, grant->events[part]);
-        objection.reason = refusal != NULL ? refusal : objection.reason;
+        objection = refusal != NULL ? (struct ph_objection){refusal} : objection;
+    }
+    if (objection.reason == NULL && is_mapping(offer->kind)) {
+        objection = objection_to_names(plan, offer);
     }
     if (objection.reason == NULL && !offer->is_stored && is_of_renamed_user(plan, offer)) {
-        objection.reason = "it belongs to a renamed user who had the address";
+        objection = (struct ph_objection){"it belongs to a renamed user who had the address"};
     }
     return skip(plan, grant->node, grant->what, objection);
 }
