@@ -291,7 +291,7 @@ def test_refusals_are_temporary_once_a_backup_is_newer(offline):
 
 def test_a_restore_replaces_the_recorded_store(site, offline):
     offline.add_alice().cli("backup", offline.directory / "backup")
-    site.cli("restore", offline.directory / "backup", "--force", "--to", site.data_dir, "--no-keep-revocations")
+    site.cli("restore", offline.directory / "backup", "--force", "--to", site.data_dir, "--rollback", "--yes")
     assert messages(site.start()) == 0
 
 

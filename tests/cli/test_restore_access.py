@@ -6,6 +6,8 @@ import fcntl
 import itertools
 import json
 import os
+import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -154,11 +156,11 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
     assert entries(restore(site, "--dry-run", UNDO)) == expected
     result = site.server.cli("restore", site.backups / "all", "--force", "--dry-run", UNDO)
     assert b"undoes        token ci: revoked\n" in result.stdout
-    assert b"undoes 19 changes of access" in result.stderr and f"to keep       lockdown {DEE}".encode() in result.stdout
+    assert b"undoes 18 changes of access" in result.stderr and f"to keep       lockdown {DEE}".encode() in result.stdout
     assert entries(restore(site, "--dry-run", KEEP, MAIL)) == expected
     assert tree(site.server.data_dir) == before
     report = restore(site, UNDO)
-    assert [(one["kind"], one["name"]) for one in report["access"] if one["kept"]] == [("lockdown", DEE)]
+    assert sorted((one["kind"], one["name"]) for one in report["access"] if one["kept"]) == [("lockdown", DEE), ("suspension", DEE)]
     assert entries({"access": [one | {"kept": False} for one in report["access"]]}) == expected
     assert report["access_is_complete"]
     assert not works(site, DEE)
@@ -407,12 +409,48 @@ def test_a_name_that_is_given_again_after_a_restore_is_another_person(site):
     restore(site, "--generation", first, *ROLLBACK)
     site.run("user", "add", BOB, "--password-stdin", stdin=NEW_PASSWORD.encode())
     assert site.receive(BOB, "for the second") == 250
-    code, report, _ = attempt(site, "--generation", second, KEEP, MAIL)
-    assert (code, [problem["where"] for problem in report["newer_mail"]["problems"]]) == (65, [BOB])
-    assert site.inbox(BOB) == ["private"]
+    site.server.stop()
+    before = tree(site.server.directory)
+    for options in ["--dry-run"], [KEEP, MAIL]:
+        code, report, errors = attempt(site, "--generation", second, *options)
+        assert (code, tree(site.server.directory)) == (73, before)
+        assert f"have each added an account {BOB}" in json.dumps(report) + errors
     site.server.start()
-    assert works(site, BOB)
-    assert not works(site, BOB, NEW_PASSWORD)
+    assert (site.inbox(BOB), works(site, BOB), works(site, BOB, NEW_PASSWORD)) == (["for the second"], False, True)
+    restore(site, "--generation", second, *ROLLBACK)
+    assert (site.inbox(BOB), works(site, BOB), works(site, BOB, NEW_PASSWORD)) == (["private"], True, False)
+
+
+def test_the_advice_for_another_holder_of_an_address_works_as_printed(site):
+    site.add(ANN)
+    assert site.receive(ANN, "secret") == 250
+    backup(site)
+    site.run("user", "rename", ANN, BOB, "--no-alias")
+    site.add(ANN)
+    assert site.receive(ANN, "for the second") == 250
+    site.server.stop()
+    result = site.server.cli("restore", site.backups / "all", "--force", UNDO, check=False)
+    [advice] = re.findall("`posthouse (.* --into) NAME`", result.stderr.decode())
+    assert (result.returncode, b"to keep  " in result.stdout) == (65, False)
+    site.add(CY)
+    subprocess.run([site.server.binary, *shlex.split(advice), CY], capture_output=True, timeout=60, check=True)
+    assert (site.inbox(BOB), site.inbox(CY)) == (["secret"], ["for the second"])
+
+
+def test_the_store_of_another_site_with_mail_needs_a_rollback(stack, site):
+    site.add(ANN)
+    backup(site)
+    other = Site(stack)
+    other.add(BOB)
+    assert other.receive(BOB, "in use") == 250
+    other.server.stop()
+    before = tree(other.server.directory)
+    words = "restore", site.backups / "all", "--force", "--to", other.server.data_dir
+    for options in [], ["--dry-run"], [UNDO]:
+        result = other.server.cli(*words, *options, check=False)
+        assert (result.returncode, b"add --rollback" in result.stderr, tree(other.server.directory)) == (73, True, before)
+    other.server.cli(*words, *ROLLBACK)
+    assert users(other) == [ANN]
 
 
 def test_newer_mail_does_not_go_into_a_shared_folder_of_the_same_name(site):

@@ -263,6 +263,37 @@ def test_a_rollback_lists_what_it_drops_before_it_asks(site):
     assert site.login(BO) != logins.OK
 
 
+def test_a_rollback_lists_moves_and_each_holder_of_an_address(site):
+    assert site.receive(AL, "private") == 250
+    backup(site)
+    imap(site, b"CREATE Private", b"SELECT INBOX", b"MOVE 1 Private")
+    site.run("user", "rename", AL, CY, "--no-alias")
+    site.add(AL)
+    assert site.receive(AL) == site.receive(CY) == 250
+    lines = attempt(site, *ROLLBACK).stdout.decode()
+    assert lines.count(f"undoes        folders of {CY}: 1 moved message, ") == lines.count("undoes        flags: ") == 1
+    assert [lines.count(f"drops         mail {user} INBOX: 1 newer message") for user in (AL, CY)] == [1, 1]
+
+
+@pytest.mark.parametrize("options", [(UNDO,), ROLLBACK], ids=["settings", "rollback"])
+def test_what_a_lockdown_has_ended_is_not_listed_as_undone(site, options):
+    site.run("alias", "add", AL, "thief@example.net", "--type", "forward")
+    backup(site)
+    site.run("user", "lockdown", AL)
+    result = attempt(site, *options)
+    lines = result.stdout.decode()
+    assert f"keeps         suspension {AL}: added" in lines and f"keeps         forward {AL} to thief@example.net: revoked" in lines
+    assert (result.returncode, "to keep  " in lines, b"undoes" in result.stderr) == (0, False, False)
+    assert "thief" not in str(site.run("alias", "list"))
+
+
+def test_the_subscriptions_of_new_mailboxes_are_not_listed(site):
+    backup(site)
+    imap(site, b"CREATE Work", b"SUBSCRIBE Work")
+    before = imap(site, b'LSUB "" *')
+    assert (restore(site)["settings"], imap(site, b'LSUB "" *')) == ([], before)
+
+
 def test_no_access_returns_through_a_rollback_and_a_newer_backup(site):
     first = backup(site)
     phone = site.app_password(AL)
@@ -309,6 +340,47 @@ def test_a_store_that_was_moved_back_is_not_taken_for_the_unfinished_one(site):
     shutil.rmtree(data_dir / aside)
     database = (data_dir / "posthouse.db").read_bytes()
     assert database == (data_dir / os.path.basename(restore(site)["previous_store"]) / "posthouse.db").read_bytes()
+
+
+def test_a_promoted_mirror_keeps_its_state_and_gets_what_never_reached_it(tmp_path):
+    def ask(*commands):
+        with Client(mirror.address("imap", "none"), AL, PASSWORD) as client:
+            for command in commands:
+                client.command(command)
+            return [line.octets.replace(b"\\Recent", b"") for line in client.lines]
+
+    def state():
+        return ask(b"STATUS Work (UIDVALIDITY)"), ask(b"EXAMINE Work", b"FETCH 1:* (UID FLAGS)")
+
+    with contextlib.ExitStack() as stack:
+        primary, mirror = pair(stack, {"sandbox": {"directories": [str(tmp_path)]}})
+        mirror.config["listeners"].append({"protocol": "imap", "address": "127.0.0.1:0", "tls": "none"})
+        mirror.write_config()
+        primary.domain_add(DOMAIN)
+        primary.user_add(AL, PASSWORD)
+        primary.deliver(letter("moved"), AL)
+        primary.cli("token", "create", "revoked", "--scope", "read")
+        mirror.run("mirror")
+        mirror.catch_up()
+        mirror.stop()
+        primary.user_add(CY, PASSWORD)
+        for user in AL, CY:
+            primary.deliver(letter("late"), user)
+        primary.cli("backup", tmp_path / "all")
+        primary.stop()
+        mirror.cli("mirror", "promote")
+        mirror.cli("token", "revoke", "revoked")
+        mirror.start()
+        ask(b"CREATE Work", b"SELECT INBOX", b"STORE 1 +FLAGS (\\Flagged)", b"MOVE 1 Work")
+        before = state()
+        for is_first in True, False:
+            mirror.stop()
+            words = "restore", tmp_path / "all", "--force", "--to", mirror.data_dir
+            for options in ["--dry-run"], []:
+                assert (f"user {CY}: added; the mirror lacked that".encode() in mirror.cli(*words, *options).stdout) == is_first
+            mirror.start()
+            assert (state(), [len(mirror.json("message", "list", user)) for user in (AL, CY)]) == (before, [1, 1])
+            assert [token["name"] for token in mirror.json("token", "list")] == ["standby"]
 
 
 def test_a_mirror_copies_a_restored_message_whose_original_it_still_has(tmp_path):

@@ -66,6 +66,14 @@ def assert_recovered(site, tmp_path, tables, is_later=False):
     return errors
 
 
+def test_the_next_restore_does_not_read_the_damaged_store_again(site, tmp_path):
+    zero(site, "messageCounter")
+    restore(site, tmp_path / "backups")
+    before = [site.json("message", "list", user) for user in (USER, NEWCOMER)]
+    assert site.json("restore", tmp_path / "backups", "--force")["newer_mail"]["problems"] == []
+    assert [site.json("message", "list", user) for user in (USER, NEWCOMER)] == before
+
+
 @pytest.mark.parametrize("tables", SAMPLE)
 def test_sample(site, tmp_path, tables):
     errors = assert_recovered(site, tmp_path, tables, is_later=tables == "secret")

@@ -27,6 +27,7 @@ struct ph_recovery_run {
     json_t *mapped;      /* the same for the aliases and groups that both stores agree on */
     json_t *named;       /* the same for the users whose address the old store had lost */
     json_t *reported;    /* the changes, as a set */
+    const char *advice;  /* the whole text of ERR for the queued message at hand, or NULL */
     struct ph_arena *arena;
     struct ph_error *err;
 };

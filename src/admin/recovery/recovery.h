@@ -27,7 +27,7 @@ struct ph_recovery_change {
     bool is_kept;     /* the live store has it now, or would after a run that is not dry */
     const char *why;  /* it is not kept although the scope has it; may be NULL */
     bool is_access;   /* it ends or changes access, or is a legal hold */
-    /* Of a legal hold that was placed; otherwise NULL. */
+    /* Both are NULL unless the change places a legal hold. */
     const char *hold_id;
     const char *hold_reason;
 };
@@ -42,6 +42,7 @@ struct ph_recovery {
     /* Both or neither: the old account USER is the live account INTO. The live store remembers that. */
     const char *user;
     const char *into;
+    const char *command; /* the words with which the operator runs this recovery, for advice */
     /* For a series of replaced stores, the newest first; else NULL. Each run skips what the newer stores have
      * accounted for, and adds its own. */
     struct ph_buf *known;

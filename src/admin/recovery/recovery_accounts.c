@@ -97,9 +97,11 @@ const char *ph_recovery_advice(struct ph_recovery_run *run, const struct ph_reco
 {
     return ph_arena_printf(
         run->arena,
-        "%s %s; add an account for that person if there is none, and repeat this command with `--user %s --into NAME`",
+        "%s %s; add an account NAME for the person who has that address in the other store, if there is none, and run "
+        "`%s --user %s --into NAME`%s",
         account->old_name, account->is_removed ? "was removed here" : "is another account here, or none",
-        account->old_name);
+        run->recovery->command, account->old_name,
+        run->recovery->scope == PH_RECOVER_ALL ? "" : ", which also recovers all other changes");
 }
 
 bool ph_recovery_is_local_error(int result)

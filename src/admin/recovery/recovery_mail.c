@@ -12,9 +12,11 @@ struct account {
 
 static void on_mailbox(void *ctx, const char *user, const char *name, const struct ph_merge_counts *counts)
 {
-    const struct ph_recovery *recovery = ((struct account *)ctx)->run->recovery;
+    const struct account *a = ctx;
+    const struct ph_recovery *recovery = a->run->recovery;
     if (counts->restored > 0) {
-        recovery->mailbox_done(recovery->ctx, user, name, counts->restored);
+        recovery->mailbox_done(recovery->ctx, recovery->scope == PH_RECOVER_NOTHING ? a->old_name : user,
+                               name, counts->restored);
     }
 }
 

@@ -17,6 +17,13 @@
 #include "store/account/submission.h"
 #include "store/account/user.h"
 
+/* An error is too short for a whole command. */
+static int fail_with_advice(struct ph_recovery_run *run, const char *advice)
+{
+    run->advice = advice;
+    return ph_fail(run->err, PH_ECONFLICT, "%s", advice);
+}
+
 /* ---- Ids ---- */
 
 static int add_target(const struct ph_mapping *mapping, void *ctx)
@@ -46,10 +53,12 @@ static int follow_mapping(struct ph_recovery_run *run, struct ph_id *id)
     *id = ph_id_stored(ph_bytes_str(ph_recovery_text(run, live, "key")));
     return is_safe
                ? PH_OK
-               : ph_fail(
-                     run->err, PH_ECONFLICT,
-                     "%.120s is a user here, but was none in the old store; rename or remove that user, and repeat this command",
-                     name);
+               : fail_with_advice(
+                     run,
+                     ph_arena_printf(
+                         run->arena,
+                         "%s is a user here, but was none in the old store; rename or remove that user, and run `%s`",
+                         name, run->recovery->command));
 }
 
 /* Sets *FIELD if the live store has another id than ID for the same holder. An id that both stores have ended stays. */
@@ -65,7 +74,7 @@ static int follow_id(struct ph_recovery_run *run, struct ph_id id, struct ph_id 
         if (account.user == NULL) {
             return account.is_removed || (!is_current && account.is_ended)
                        ? PH_OK
-                       : ph_fail(run->err, PH_ECONFLICT, "%s", ph_recovery_advice(run, &account));
+                       : fail_with_advice(run, ph_recovery_advice(run, &account));
         }
     } else if (domain.len > 0 &&
                json_object_getn(run->mapped, (const char *)id.text.ptr, id.text.len) == NULL &&
@@ -150,10 +159,12 @@ static int recover_queued(struct ph_recovery_run *run, const struct ph_uuid *id)
     const struct ph_recovery *recovery = run->recovery;
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(id, text);
+    run->advice = NULL;
     const int result = copy_message(run, id);
     if (ph_recovery_is_local_error(result)) {
         recovery->problem(recovery->ctx, ph_arena_printf(run->arena, "queued message %s", text),
-                          ph_arena_printf(run->arena, "not recovered: %s", run->err->text));
+                          ph_arena_printf(run->arena, "not recovered: %s",
+                                          run->advice != NULL ? run->advice : run->err->text));
         return PH_OK;
     }
     PH_TRY(result);

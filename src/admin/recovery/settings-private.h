@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The comparison of accounts and settings in a recovery. settings_read.c finds the rows in which the two stores differ, and who changed
- * them. settings.c decides all of them in memory, and then has them written (settings_write.h). settings_report.c names them.
+ * The comparison of accounts and settings in a recovery. settings_read.c finds the rows in which the two stores differ, and which store
+ * changed them. settings.c decides all of them in memory, and then has them written (settings_write.h). settings_report.c names them.
  */
 #ifndef PH_ADMIN_RECOVERY_SETTINGS_PRIVATE_H
 #define PH_ADMIN_RECOVERY_SETTINGS_PRIVATE_H
@@ -21,6 +21,7 @@ enum ph_fact {
     PH_IS_RESET = 1 << 8,     /* the live store has changed the password */
     PH_IS_ADDED = 1 << 9,     /* by this run, like the next */
     PH_IS_CLOSED = 1 << 10,
+    PH_IS_LOCKED_DOWN = 1 << 11, /* by the old store */
 };
 
 enum { PH_DIFFERENCE_IDS = 3 };

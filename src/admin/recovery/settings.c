@@ -167,11 +167,22 @@ static void note_live_change(struct ph_comparison *s, const struct ph_difference
     }
 }
 
+/* A lockdown suspends the user, and removes what they have granted. */
+static bool is_part_of_lockdown(const struct ph_comparison *s, const struct ph_difference *item)
+{
+    if (item->is_put && is_lockdown(item)) {
+        return true;
+    }
+    return has(s, item->ids[0], PH_IS_LOCKED_DOWN) && has(s, item->ids[0], PH_IN_LIVE) &&
+           ph_difference_ends_access(item) &&
+           (item->is_put ? ph_difference_is(item, PH_ACCOUNT_SUSPENDED)
+                         : !ph_difference_is(item, PH_RECORD_USER));
+}
+
 static bool is_in_scope(const struct ph_comparison *s, const struct ph_difference *item)
 {
     const enum ph_recovery_scope scope = s->run->recovery->scope;
-    if (scope == PH_RECOVER_ALL || (item->is_put && is_lockdown(item)) ||
-        strcmp(item->table, "auditLog") == 0) {
+    if (scope == PH_RECOVER_ALL || is_part_of_lockdown(s, item) || strcmp(item->table, "auditLog") == 0) {
         return true;
     }
     const bool is_of_new = is_new_user(s, item->ids[0]) ||
@@ -432,8 +443,12 @@ static void skip_ids(struct ph_comparison *s)
 static int decide_all(struct ph_comparison *s)
 {
     for (size_t i = 0; i < s->items.count; i++) {
-        if (s->items.items[i].by_live) {
-            note_live_change(s, &s->items.items[i]);
+        const struct ph_difference *item = &s->items.items[i];
+        if (item->by_live) {
+            note_live_change(s, item);
+        }
+        if (item->by_old && item->is_put && ph_difference_is(item, PH_ACCOUNT_EPOCH)) {
+            ph_comparison_add_facts(s, item->ids[0], PH_IS_LOCKED_DOWN);
         }
     }
     PH_TRY(decide_holders(s, "domains", true));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the rows in which two stores differ, their kind of account/records.def, the ids that they name, and who has changed them. */
+/* Finds the rows in which two stores differ, their kind of account/records.def, the ids that they name, and which store changed them. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -379,7 +379,13 @@ static bool classify(const struct reading *r, struct ph_difference *item)
         item->ids[0] =
             at[0].i64 == PH_QUOTA_DOMAIN ? joined(s, PH_BYTES(""), at[1].bytes) : ph_id_stored(at[1].bytes);
         break;
-    case PH_RECORD_SUBSCRIPTIONS: return has_same_name(s, place_of(s, at[0].bytes, at[1].bytes));
+    case PH_RECORD_SUBSCRIPTIONS: {
+        /* A new mailbox comes with its subscription, and a first login makes several. */
+        const char *place = place_of(s, at[0].bytes, at[1].bytes);
+        item->is_quiet = json_object_get(s->mailboxes[OLD], place) != NULL &&
+                         json_object_get(s->mailboxes[LIVE], place) == NULL;
+        return has_same_name(s, place);
+    }
     case PH_RECORD_DOMAINS:
         item->ids[0] = joined(s, PH_BYTES(""), at[0].bytes);
         item->effect = is_of(item, "domains") ? item->effect : 0;
@@ -396,7 +402,7 @@ static bool classify(const struct reading *r, struct ph_difference *item)
     return true;
 }
 
-/* ---- Who has changed it ---- */
+/* ---- Which store has changed it ---- */
 
 static bool is_renewed(const struct ph_flat_row *user)
 {

@@ -158,6 +158,30 @@ bool ph_baseline_is_of_restore(struct ph_db *db, struct ph_bytes source)
     return read_head(db, &head, &(struct ph_error){0}) == PH_OK && is_of(&head, source);
 }
 
+bool ph_baseline_is_of_release(struct ph_db *db, const uint8_t *source)
+{
+    struct head head = {HEAD_NAME};
+    return read_head(db, &head, &(struct ph_error){0}) == PH_OK &&
+           memcmp(head.source, source, sizeof head.source) == 0;
+}
+
+int ph_baseline_copy(struct ph_db *from, struct ph_db *to, struct ph_error *err)
+{
+    struct head head = {HEAD_NAME};
+    PH_LOCAL_BUF(keys, SIZE_MAX);
+    PH_LOCAL_ARENA(arena);
+    struct ph_plan plan;
+    PH_TRY(read_head(from, &head, err));
+    PH_TRY(read_keys(from, &head, ph_migration_write_buf, &keys, err));
+    ph_plan_init(&plan, &arena);
+    ph_baseline_drop(&plan);
+    PH_TRY(ph_db_apply(to, &plan, err));
+    const struct ph_bytes all = ph_buf_view(&keys);
+    head.chunks = 0;
+    PH_TRY(write_rows(to, &head, &all, err));
+    return write_rows(to, &head, NULL, err);
+}
+
 int ph_baseline_read_last(struct ph_db *db, ph_migration_write *write, void *ctx, struct ph_error *err)
 {
     struct head head = {RESTORE_HEAD_NAME};

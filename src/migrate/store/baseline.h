@@ -48,6 +48,10 @@ void ph_baseline_drop(struct ph_plan *plan);
 int ph_baseline_read(struct ph_db *db, struct ph_bytes source, ph_migration_write *write, void *ctx,
                      struct ph_error *err) PH_MUST_USE;
 int ph_baseline_add(struct ph_db *db, struct ph_bytes keys, struct ph_error *err) PH_MUST_USE;
+/* Reports whether DB has a baseline from its release, and was a copy of the store with the identity SOURCE. */
+bool ph_baseline_is_of_release(struct ph_db *db, const uint8_t *source);
+/* Replaces both baselines of TO by the one from the release of FROM. */
+int ph_baseline_copy(struct ph_db *from, struct ph_db *to, struct ph_error *err) PH_MUST_USE;
 
 /* ---- In a restored store ---- */
 

@@ -24,7 +24,7 @@ struct ph_operation;
  *                          (since, under an earlier name), customer, has_administrators, was_suspended (when it was removed since)
  *     key                  for that id: key, address, is_current, is_user, entry, state and last (admin/account/last_state.h)
  *     user                 the same for the present or last holder of the address, and as "due" the id that the address stands for
- *     user, key, entry,    the same for that account of a backup. Without "is_same", the id is nobody's or another person's.
+ *     user, key, entry,    the same for that account of a backup. Without "is_same", the id is unused or another person's.
  *     password, store      The last argument is given only for another site.
  */
 int ph_op_user_locate(struct ph_operation *op);

@@ -9,8 +9,10 @@
 #include "base/json.h"
 #include "base/local.h"
 #include "base/mem.h"
+#include "base/plural.h"
 #include "db/restored.h"
 #include "db/sqlite/sqlite.h"
+#include "migrate/store/baseline.h"
 #include "store/account/user.h"
 #include "task/backup/backup.h"
 
@@ -128,6 +130,57 @@ static int merge_backup(const struct ph_catch_up *c, struct ph_error *err)
     return ph_store_user_each(merge.source->db, PH_BYTES(""), PH_BYTES(""), note_if_removed, &ctx, err);
 }
 
+/* ---- What never reached a mirror ---- */
+
+static void on_late_user(void *ctx, const char *user, bool is_in_directory)
+{
+    (void)is_in_directory;
+    ph_restore_outcome_from_backup(ctx, "user", user, "added");
+}
+
+static void on_late_mail(void *ctx, const char *user, const char *mailbox, uint64_t messages)
+{
+    PH_LOCAL_ARENA(arena);
+    ph_restore_outcome_from_backup(ctx, "mail", ph_arena_printf(&arena, "%s %s", user, mailbox),
+                                   PH_PLURAL(messages, "message"));
+}
+
+static void on_late_queued(void *ctx, const char *id)
+{
+    ph_restore_outcome_from_backup(ctx, "queued message", id, "added, on hold");
+}
+
+static void on_late_change(void *ctx, const struct ph_recovery_change *change)
+{
+    if (change->is_kept) {
+        ph_restore_outcome_from_backup(ctx, change->kind, change->name, change->text);
+    }
+}
+
+/* The backup stands for the former primary. The target is temporary in a dry run. */
+static int recover_backup(const struct ph_catch_up *c, struct ph_error *err)
+{
+    const struct ph_restore_end *end = c->outcome->end;
+    PH_LOCAL_ARENA(arena);
+    ph_channel_enter(c->target->channel);
+    const int result = ph_baseline_copy(ph_channel_admin(c->origin->store.side.channel)->db,
+                                        ph_channel_admin(c->target->channel)->db, err);
+    ph_channel_leave(c->target->channel);
+    PH_TRY(result);
+    const char *command = ph_cli_recover_command(end->call, "restore", end->call->words[0], &arena);
+    return ph_recovery_run(&(struct ph_recovery){.old = ph_channel_admin(c->backup->channel),
+                                                 .live = ph_cli_peer(c->target->channel),
+                                                 .command = ph_arena_printf(&arena, "%s --generation %s",
+                                                                            command, end->generation),
+                                                 .ctx = c->outcome,
+                                                 .user_added = on_late_user,
+                                                 .mailbox_done = on_late_mail,
+                                                 .queued = on_late_queued,
+                                                 .change = on_late_change,
+                                                 .problem = ph_restore_outcome_problem},
+                           err);
+}
+
 /* ---- The whole ---- */
 
 static int describe(const struct ph_catch_up *c, struct ph_error *err)
@@ -153,5 +206,6 @@ int ph_catch_up_run(const struct ph_catch_up *catch_up, bool *out_is_equal, stru
     }
     PH_TRY(renew_target(catch_up, err));
     PH_TRY(ph_lineage_note_unissued(catch_up->lineage, catch_up->target, err));
+    PH_TRY(catch_up->origin->has_lagged ? recover_backup(catch_up, err) : PH_OK);
     return merge_backup(catch_up, err);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes a restored store equal to a whole store that continues its backup, and then adds the backup's deleted mail. Threads: one. Blocking. */
+/* Makes a restored store equal to a whole store that continues its backup or is a promoted mirror of it, and then adds the backup's
+ * deleted mail and what never reached the mirror. Threads: one. Blocking. */
 #ifndef PH_APP_CLI_RESTORE_CATCH_UP_H
 #define PH_APP_CLI_RESTORE_CATCH_UP_H
 

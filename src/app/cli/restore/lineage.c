@@ -12,12 +12,14 @@
 #include "account/accounts.h"
 #include "account/ids.h"
 #include "admin/health/backup_state.h"
+#include "app/cli/restore/people.h"
 #include "app/command/terminal.h"
 #include "base/json.h"
 #include "base/local.h"
 #include "db/evidence.h"
 #include "db/restored.h"
 #include "mailbox/tree/adopt_skip.h"
+#include "migrate/store/baseline.h"
 #include "migrate/store/settle.h"
 #include "migrate/store/standby.h"
 #include "store/account/user.h"
@@ -55,7 +57,7 @@ static int read_record(struct ph_db *db, struct ph_restore_record *out, struct p
         !ph_bytes_to_u64(ph_bytes_next_word(&row.state), &out->backup_since_us)) {
         out->since_us = out->restored_us;
     }
-    out->is_rollback = ph_bytes_eq(ph_bytes_next_word(&row.state), PH_BYTES("rollback"));
+    out->is_final = ph_bytes_eq(ph_bytes_next_word(&row.state), PH_BYTES("final"));
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -89,15 +91,18 @@ int ph_lineage_record(const struct ph_lineage *lineage, struct ph_db *db,
         r = continued->record;
     } else {
         const uint64_t since_us = read_record(db, &r, &(struct ph_error){0}) == PH_OK ? r.since_us : now_us;
+        const struct ph_cli_call *call = lineage->end->call;
+        const bool has_kept = !ph_cli_has(call, PH_CLI_NO_KEEP_REVOCATIONS) &&
+                              lineage->stores.count + lineage->unreadable.count > 0;
         r = (struct ph_restore_record){now_us, now_us, since_us, backup_time_us(lineage),
-                                       ph_cli_has(lineage->end->call, PH_CLI_ROLLBACK)};
+                                       has_kept || ph_cli_has(call, PH_CLI_ROLLBACK)};
     }
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
     const char *times =
         ph_arena_printf(&arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "%s", now_us, r.backup_us,
-                        r.since_us, r.backup_since_us, r.is_rollback ? " rollback" : "");
+                        r.since_us, r.backup_since_us, r.is_final ? " final" : "");
     ph_store_task_progress_put(&plan, PH_BYTES(RECORD_NAME),
                                &(struct ph_task_progress){PH_BYTES(""), ph_bytes_str(times)},
                                (int64_t)(now_us / 1000));
@@ -189,6 +194,7 @@ struct kinship {
     struct ph_db *backup;
     bool is_same;
     bool is_kin;
+    uint8_t identity[PH_STANDBY_IDENTITY_BYTES]; /* of the backup */
     int64_t old_had, old_given;
     int64_t backup_had, backup_given;
 };
@@ -210,7 +216,7 @@ static int compare_hash(struct ph_id user, void *ctx)
 static int find_kinship(struct kinship *k, struct ph_error *err)
 {
     uint8_t old[PH_STANDBY_IDENTITY_BYTES];
-    uint8_t backup[PH_STANDBY_IDENTITY_BYTES];
+    uint8_t *backup = k->identity;
     PH_TRY(ph_standby_identity(k->old, old, err));
     PH_TRY(ph_standby_identity(k->backup, backup, err));
     k->is_kin = k->is_same = memcmp(old, backup, sizeof old) == 0;
@@ -219,13 +225,13 @@ static int find_kinship(struct kinship *k, struct ph_error *err)
     }
     PH_TRY(ph_standby_serial_had(k->old, &k->old_had, err));
     PH_TRY(ph_standby_serial_had(k->backup, &k->backup_had, err));
-    PH_TRY(ph_standby_serial_given(k->old, ph_bytes_of(backup, sizeof backup), &k->old_given, err));
+    PH_TRY(ph_standby_serial_given(k->old, ph_bytes_of(backup, sizeof k->identity), &k->old_given, err));
     PH_TRY(ph_standby_serial_given(k->backup, ph_bytes_of(old, sizeof old), &k->backup_given, err));
     k->is_kin = k->old_given > 0 || k->backup_given > 0;
     return k->is_kin ? PH_OK : ph_store_user_each(k->old, PH_BYTES(""), PH_BYTES(""), compare_hash, k, err);
 }
 
-/* Returns false for a promoted mirror that may have lagged behind the backup. Only its changes since the promotion count. */
+/* Returns false for a promoted mirror that may be older than the backup. Only its changes since the promotion count. */
 static bool place_store(const struct ph_lineage *l, struct ph_replaced_store *one, const struct kinship *k)
 {
     json_auto_t *manifest = NULL;
@@ -269,6 +275,7 @@ static bool has_forgotten(const struct ph_lineage *l, struct ph_replaced_store *
 static void make_origin(struct ph_lineage *l, struct ph_replaced_store *one, struct kinship *k)
 {
     one->is_origin = place_store(l, one, k);
+    one->has_lagged = !one->is_origin && ph_baseline_is_of_release(k->old, k->identity);
     one->has_gone_back |= one->is_origin && one->is_whole && has_forgotten(l, one, k->backup);
     l->is_complete = !one->has_gone_back;
 }
@@ -315,7 +322,7 @@ static bool ends_search(const struct ph_replaced_store *one, uint64_t backup_us)
 {
     const struct ph_restore_record *record = &one->record;
     const bool continues =
-        record->since_us <= backup_us || (record->is_rollback && comes_from(record, backup_us));
+        record->since_us <= backup_us || (record->is_final && comes_from(record, backup_us));
     return record->restored_us <= backup_us ||
            (continues && one->is_same && (one->is_whole || record->since_us == record->restored_us));
 }
@@ -375,33 +382,53 @@ void ph_lineage_fini(struct ph_lineage *lineage)
 
 /* ---- The site ---- */
 
-/* The backup is unpacked only for a store that has users, and another identity. */
-static bool is_of_site(struct ph_lineage *l, struct ph_db *db)
+/* A temporary copy of the generation, and its kinship with a store. */
+struct probe {
+    char *temporary;
+    struct ph_side_store backup;
+    struct kinship k;
+};
+
+static int open_probe(struct ph_lineage *l, struct ph_db *db, struct probe *p)
 {
-    const struct ph_restore_end *end = l->end;
+    struct ph_error ignored = {0};
+    PH_TRY(ph_side_store_make_temporary(&p->temporary, &ignored));
+    PH_TRY(ph_restore_open_generation(l->end->call, l->config, l->end->generation,
+                                      path_in(l, p->temporary, "store"), &p->backup, &ignored));
+    p->k = (struct kinship){db, db_of(&p->backup)};
+    return find_kinship(&p->k, &ignored);
+}
+
+static void close_probe(struct probe *p)
+{
+    ph_side_store_close(&p->backup);
+    if (p->temporary != NULL) {
+        (void)!ph_side_store_remove(p->temporary, &(struct ph_error){0});
+    }
+    free(p->temporary);
+}
+
+/* Reports whether DB has users, and another identity than the backup. */
+static bool may_be_foreign(struct ph_lineage *l, struct ph_db *db, bool *out_is_empty)
+{
     char identity[PH_BACKUP_IDENTITY_BYTES];
     json_auto_t *manifest = NULL;
     struct ph_store_names users = {0};
     struct ph_error ignored = {0};
-    if (ph_backup_identify(db, identity, &ignored) != PH_OK ||
-        ph_backup_read_manifest(end->call->words[0], end->generation, &manifest, &ignored) != PH_OK ||
-        strcmp(identity, ph_json_text_or_empty(manifest, "store")) == 0 ||
-        ph_store_user_page(db, PH_BYTES(""), PH_BYTES(""), &l->arena, &users, &ignored) != PH_OK) {
-        return true;
-    }
-    PH_LOCAL_HEAP char *temporary = NULL;
-    struct ph_side_store backup = {0};
-    struct kinship k = {.old = db};
-    if (users.count == 0 || ph_side_store_make_temporary(&temporary, &ignored) != PH_OK) {
-        return users.count > 0;
-    }
-    int result = ph_restore_open_generation(end->call, l->config, end->generation,
-                                            path_in(l, temporary, "store"), &backup, &ignored);
-    k.backup = result == PH_OK ? db_of(&backup) : NULL;
-    result = result == PH_OK ? find_kinship(&k, &ignored) : result;
-    ph_side_store_close(&backup);
-    (void)!ph_side_store_remove(temporary, &ignored);
-    return result != PH_OK || k.is_kin;
+    const bool differs =
+        ph_backup_identify(db, identity, &ignored) == PH_OK &&
+        ph_backup_read_manifest(l->end->call->words[0], l->end->generation, &manifest, &ignored) == PH_OK &&
+        strcmp(identity, ph_json_text_or_empty(manifest, "store")) != 0 &&
+        ph_store_user_page(db, PH_BYTES(""), PH_BYTES(""), &l->arena, &users, &ignored) == PH_OK;
+    *out_is_empty = differs && users.count == 0;
+    return differs && users.count > 0;
+}
+
+static bool is_of_site(struct ph_lineage *l, struct ph_db *db)
+{
+    PH_LOCAL(close_probe) struct probe p = {0};
+    bool is_empty = false;
+    return may_be_foreign(l, db, &is_empty) ? open_probe(l, db, &p) != PH_OK || p.k.is_kin : !is_empty;
 }
 
 bool ph_lineage_has_site(struct ph_lineage *lineage)
@@ -415,4 +442,31 @@ bool ph_lineage_has_site(struct ph_lineage *lineage)
         close_store(&store);
     }
     return has_site;
+}
+
+int ph_lineage_check_present(struct ph_lineage *lineage, bool keeps_settings, struct ph_error *err)
+{
+    const uint64_t backup_us = backup_time_us(lineage);
+    struct ph_error ignored = {0};
+    struct ph_restore_record record;
+    bool is_empty = false;
+    PH_LOCAL(close_store) struct ph_old_store store;
+    PH_LOCAL(close_probe) struct probe p = {0};
+    if (open_store(lineage, &store, lineage->end->previous, NULL, &ignored) != PH_OK ||
+        store.lacks_settings || read_record(db_of(&store.side), &record, &ignored) != PH_OK) {
+        return PH_OK;
+    }
+    const struct ph_admin *present = ph_channel_admin(store.side.channel);
+    const bool continues = record.since_us <= backup_us || comes_from(&record, backup_us);
+    if ((!may_be_foreign(lineage, present->db, &is_empty) && (is_empty || continues)) ||
+        open_probe(lineage, present->db, &p) != PH_OK) {
+        return PH_OK;
+    }
+    if (!p.k.is_kin) {
+        return ph_restore_refuse_mail(present, err);
+    }
+    const bool is_origin = continues && place_store(lineage, &(struct ph_replaced_store){0}, &p.k);
+    return keeps_settings && !is_origin
+               ? ph_restore_refuse_namesakes(present, ph_channel_admin(p.backup.channel), err)
+               : PH_OK;
 }

@@ -19,7 +19,8 @@ struct ph_restore_record {
     /* It also continues those between these two. */
     uint64_t backup_since_us;
     uint64_t backup_us;
-    bool is_rollback; /* no restore of one of those brings back what it has dropped */
+    bool
+        is_final; /* a restore of one of those needs no older store: this one is a rollback, or has kept what it could */
 };
 
 struct ph_replaced_store {
@@ -28,6 +29,7 @@ struct ph_replaced_store {
     struct ph_restore_record record;
     bool is_same;       /* it has the backup's identity */
     bool is_origin;     /* it had all that the backup has */
+    bool has_lagged;    /* it is a promoted mirror of the backup's store, and may lack some of that */
     bool has_gone_back; /* to a state from before the backup */
     bool is_whole;      /* it has lost no rows, and is no unfinished copy */
 };
@@ -51,6 +53,11 @@ void ph_lineage_fini(struct ph_lineage *lineage);
 
 /* Reports whether one of the directories has a store of the backup's site, or one that cannot be read. */
 bool ph_lineage_has_site(struct ph_lineage *lineage);
+
+/* PH_ECONFLICT: the present store has people whose accounts the restore cannot keep. With KEEPS_SETTINGS, that includes a user whose
+ * address belongs to another person in the backup. It changes nothing, and accepts a store that cannot be read. */
+int ph_lineage_check_present(struct ph_lineage *lineage, bool keeps_settings,
+                             struct ph_error *err) PH_MUST_USE;
 
 /* Notes in RESTORED, which has just skipped its numbers, the adopted mailboxes that had issued no UID (mailbox/tree/adopt_skip.h). */
 int ph_lineage_note_unissued(const struct ph_lineage *lineage, const struct ph_side_store *restored,

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/local.h"
 #include "base/plural.h"
+#include "db/restored.h"
 
 #define WENT_BACK "the replaced store had gone back to a state from before the backup"
 
@@ -34,6 +35,19 @@ static json_t *list(const struct ph_restore_outcome *o, const char *name)
     return json_object_get(o->lists, name);
 }
 
+/* Reports whether this is the listing that precedes a real run. */
+static bool is_preview(const struct ph_restore_outcome *o)
+{
+    return o->end->is_dry && !ph_cli_has(o->end->call, PH_CLI_DRY_RUN);
+}
+
+/* A preview shows what is lost, and the run after it shows the rest. */
+static bool is_shown(const struct ph_restore_outcome *o, const char *verb)
+{
+    const bool is_loss = strcmp(verb, "undoes") == 0 || strncmp(verb, "drops", 5) == 0;
+    return o->end->out != NULL && (is_loss ? !o->end->is_listed : !is_preview(o));
+}
+
 /* Prints a line, unless that was done before. Returns whether it is new. */
 static bool print_line(const struct ph_restore_outcome *o, const char *verb, const char *kind,
                        const char *name, const char *text)
@@ -44,9 +58,7 @@ static bool print_line(const struct ph_restore_outcome *o, const char *verb, con
         return false;
     }
     json_object_set_new_nocheck(o->printed, ph_buf_cstr(&line), json_true());
-    const bool is_listed =
-        o->end->is_listed && (strcmp(verb, "undoes") == 0 || strncmp(verb, "drops", 5) == 0);
-    if (o->end->out != NULL && !is_listed) {
+    if (is_shown(o, verb)) {
         ph_terminal_printf(o->end->out, "%s\n", ph_buf_cstr(&line));
     }
     return true;
@@ -74,7 +86,7 @@ static void on_user(void *ctx, const char *user, bool is_in_directory)
 static void print_mail(const struct ph_restore_outcome *o, const char *verb, const char *user,
                        const char *mailbox, const char *text)
 {
-    if (o->end->out != NULL) {
+    if (is_shown(o, verb)) {
         ph_terminal_printf(o->end->out, "%-13s mail %s %s: %s\n", verb, user, mailbox, text);
     }
 }
@@ -133,9 +145,12 @@ static void on_change(void *ctx, const struct ph_recovery_change *change)
 
 void ph_restore_outcome_problem(void *ctx, const char *where, const char *text)
 {
-    json_array_append_new(list(ctx, "problems"),
+    const struct ph_restore_outcome *o = ctx;
+    json_array_append_new(list(o, "problems"),
                           json_pack("{s:o, s:o}", "where", ph_cli_text(where), "text", ph_cli_text(text)));
-    ph_terminal_printf(stderr, "posthouse: %s: %s\n", where, text);
+    if (!is_preview(o) || o->scope == PH_RECOVER_NOTHING) { /* only a rollback asks before the run */
+        ph_terminal_printf(stderr, "posthouse: %s: %s\n", where, text);
+    }
 }
 
 static void on_problem(void *ctx, const char *where, const char *text)
@@ -149,6 +164,11 @@ static void on_problem(void *ctx, const char *where, const char *text)
 int ph_restore_outcome_recover(struct ph_restore_outcome *outcome, const struct ph_replaced_store *store,
                                struct ph_channel *live, struct ph_buf *known, struct ph_error *err)
 {
+    PH_LOCAL_ARENA(arena);
+    const struct ph_restore_end *end = outcome->end;
+    const char *directory = end->is_dry && strcmp(store->directory, end->target) == 0
+                                ? ph_arena_printf(&arena, "%s/" PH_RESTORED_ASIDE_PREFIX "TIME", end->target)
+                                : store->directory;
     const struct ph_recovery recovery = {
         .old = ph_channel_admin(store->store.side.channel),
         .live = ph_cli_peer(live),
@@ -156,6 +176,7 @@ int ph_restore_outcome_recover(struct ph_restore_outcome *outcome, const struct 
         .is_origin = store->is_origin,
         .scope = store->has_gone_back && outcome->scope == PH_RECOVER_ALL ? PH_RECOVER_MAIL : outcome->scope,
         .is_dry = outcome->end->is_dry || outcome->is_by_pass,
+        .command = ph_cli_recover_command(end->call, "mirror recover", directory, &arena),
         .known = known,
         .ctx = outcome,
         .user_added = on_user,
@@ -172,7 +193,32 @@ int ph_restore_outcome_recover(struct ph_restore_outcome *outcome, const struct 
     return result == PH_EINVALID ? PH_OK : result;
 }
 
+void ph_restore_outcome_moves(struct ph_restore_outcome *outcome, const char *user, size_t moves,
+                              size_t folders)
+{
+    PH_LOCAL_ARENA(arena);
+    const char *text = ph_arena_printf(&arena, "%s, %s", PH_PLURAL(moves, "moved message"),
+                                       PH_PLURAL(folders, "new or renamed folder"));
+    outcome->lists_changes = true;
+    if (moves + folders > 0) {
+        on_change(outcome, &(struct ph_recovery_change){"folders of", user, text});
+    }
+}
+
+void ph_restore_outcome_flags(struct ph_restore_outcome *outcome)
+{
+    print_line(outcome, "undoes", "flags", "", "the backup's mail has the flags that it had then");
+}
+
 /* ---- What the backup adds ---- */
+
+void ph_restore_outcome_from_backup(struct ph_restore_outcome *outcome, const char *kind, const char *name,
+                                    const char *text)
+{
+    PH_LOCAL_ARENA(arena);
+    print_line(outcome, outcome->end->is_dry ? "to restore" : "restores", kind, name,
+               ph_arena_printf(&arena, "%s; the mirror lacked that", text));
+}
 
 void ph_restore_outcome_returned(struct ph_restore_outcome *outcome, const char *user, const char *mailbox,
                                  uint64_t messages)

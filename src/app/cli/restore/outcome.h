@@ -25,11 +25,18 @@ void ph_restore_outcome_fini(struct ph_restore_outcome *outcome);
 int ph_restore_outcome_recover(struct ph_restore_outcome *outcome, const struct ph_replaced_store *store,
                                struct ph_channel *live, struct ph_buf *known,
                                struct ph_error *err) PH_MUST_USE;
+/* These note what a recovery does not keep. */
+void ph_restore_outcome_moves(struct ph_restore_outcome *outcome, const char *user, size_t moves,
+                              size_t folders);
+void ph_restore_outcome_flags(struct ph_restore_outcome *outcome);
 /* CTX is the outcome. */
 void ph_restore_outcome_problem(void *ctx, const char *where, const char *text);
 /* Notes mail that was deleted after the backup, and is back. */
 void ph_restore_outcome_returned(struct ph_restore_outcome *outcome, const char *user, const char *mailbox,
                                  uint64_t messages);
+/* Notes something that the backup has, and that never reached the replaced mirror. */
+void ph_restore_outcome_from_backup(struct ph_restore_outcome *outcome, const char *kind, const char *name,
+                                    const char *text);
 void ph_restore_outcome_removed(struct ph_restore_outcome *outcome, const char *user);
 
 /* Prints the warnings, and adds the members to the report. Returns whether something that was asked for is missing. */

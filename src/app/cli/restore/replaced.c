@@ -12,6 +12,7 @@
 
 #include "admin/audit/audit.h"
 #include "app/cli/restore/catch_up.h"
+#include "app/cli/restore/moves.h"
 #include "app/cli/transfer/remote.h"
 #include "app/command/terminal.h"
 #include "app/storage/encryption.h"
@@ -121,8 +122,8 @@ static int catch_up(struct ending *e, const struct ph_replaced_store **out_conti
     const size_t count = e->lineage.stores.count;
     const struct ph_replaced_store *oldest = count == 0 ? NULL : e->lineage.stores.items[count - 1];
     bool is_equal = false;
-    if (e->outcome.scope != PH_RECOVER_ALL || oldest == NULL || !oldest->is_origin || !oldest->is_whole ||
-        oldest->has_gone_back) {
+    if (e->outcome.scope != PH_RECOVER_ALL || oldest == NULL || !(oldest->is_origin || oldest->has_lagged) ||
+        !oldest->is_whole || oldest->has_gone_back) {
         return ph_lineage_note_unissued(&e->lineage, &e->restored, e->err);
     }
     PH_TRY(open_copy(e, "backup", &e->backup));
@@ -143,6 +144,9 @@ static int recover(struct ending *e, size_t count)
     ph_channel_enter(store);
     int result = ph_recovery_prepare(admin, e->lineage.stores.count > 0 ? admin_of(e, 0) : admin, e->err);
     ph_channel_leave(store);
+    if (result == PH_OK && count > 0 && !e->lineage.stores.items[0]->has_gone_back) {
+        ph_restore_list_moves(&e->outcome, e->lineage.stores.items[0], store);
+    }
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         skipped_len = known.len;
         result = ph_restore_outcome_recover(&e->outcome, e->lineage.stores.items[i], store, &known, e->err);
@@ -197,7 +201,8 @@ static int write_records(struct ending *e, const struct ph_replaced_store *conti
     for (size_t i = 0; i < lineage->unreadable.count; i++) {
         PH_TRY(add_history(e, lineage->unreadable.items[i]));
     }
-    PH_TRY(ph_lineage_record(lineage, db, lineage->unreadable.count == 0 ? continued : NULL, e->err));
+    const bool continues = continued != NULL && continued->is_origin && lineage->unreadable.count == 0;
+    PH_TRY(ph_lineage_record(lineage, db, continues ? continued : NULL, e->err));
     return keep_master_keys(e, db);
 }
 
@@ -288,6 +293,15 @@ bool ph_restore_finds_site(struct ph_restore_end *end)
 {
     PH_LOCAL(end_ending) struct ending e = {.end = end, .err = &(struct ph_error){0}};
     return begin(&e) != PH_OK || ph_lineage_has_site(&e.lineage);
+}
+
+int ph_restore_check_people(struct ph_restore_end *end, struct ph_error *err)
+{
+    PH_LOCAL(end_ending) struct ending e = {.end = end, .err = err};
+    PH_TRY(begin(&e));
+    return end->previous == NULL || e.outcome.scope == PH_RECOVER_NOTHING
+               ? PH_OK
+               : ph_lineage_check_present(&e.lineage, e.outcome.scope == PH_RECOVER_ALL, err);
 }
 
 /* A store that cannot be opened is still restored, unless it replaces one. */

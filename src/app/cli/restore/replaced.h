@@ -33,6 +33,9 @@ struct ph_restore_end {
 /* The longest retention period. */
 enum { PH_RESTORE_AUDIT_DAYS = 3650 };
 
+/* PH_ECONFLICT: the restore would drop people of the store in END->previous, and is no rollback. It changes nothing. */
+int ph_restore_check_people(struct ph_restore_end *end, struct ph_error *err) PH_MUST_USE;
+
 /* The target must be as it was unpacked, unless there is no replaced store. */
 int ph_restore_end(struct ph_restore_end *end, struct ph_error *err) PH_MUST_USE;
 

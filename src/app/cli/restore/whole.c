@@ -340,8 +340,9 @@ static int check_moved(struct restore *r)
 static int check_needs(struct restore *r)
 {
     PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
-    const struct ph_restore_end end = end_of(r, present, r->target, r->has_old_store ? r->target : NULL);
-    return ph_restore_check_needs(&end, r->is_own_site || r->config == NULL, &r->err);
+    struct ph_restore_end end = end_of(r, present, r->target, r->has_old_store ? r->target : NULL);
+    PH_TRY(ph_restore_check_needs(&end, r->is_own_site || r->config == NULL, &r->err));
+    return ph_restore_check_people(&end, &r->err);
 }
 
 /* With --accept-incomplete, run() has read the generation. */

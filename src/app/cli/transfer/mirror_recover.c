@@ -2,6 +2,7 @@
 /* `posthouse mirror recover`: opens the former primary's store in this process, and writes through the live server if one runs. */
 #include "app/cli/transfer/mirror_recover.h"
 
+#include <ctype.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <sys/file.h>
@@ -108,6 +109,27 @@ struct ph_admin_peer ph_cli_peer(struct ph_channel *channel)
     return (struct ph_admin_peer){ask, channel};
 }
 
+static const char *shell_word(const char *word, struct ph_arena *arena)
+{
+    PH_LOCAL_BUF(quoted, SIZE_MAX);
+    bool is_plain = true;
+    for (const char *at = word; *at != '\0'; at++) {
+        is_plain = is_plain && (isalnum((unsigned char)*at) || strchr("/._-+:@", *at) != NULL);
+        ph_buf_str(&quoted, *at == '\'' ? "'\\''" : (char[]){*at, '\0'});
+    }
+    return is_plain ? word : ph_arena_printf(arena, "'%s'", ph_buf_cstr(&quoted));
+}
+
+const char *ph_cli_recover_command(const struct ph_cli_call *call, const char *command, const char *directory,
+                                   struct ph_arena *arena)
+{
+    const char *config =
+        ph_cli_has(call, PH_CLI_CONFIG)
+            ? ph_arena_printf(arena, "--config %s ", shell_word(ph_cli_config_path(call), arena))
+            : "";
+    return ph_arena_printf(arena, "posthouse %s%s %s", config, command, shell_word(directory, arena));
+}
+
 /* The lock keeps the server from writing to a file that is being replaced (base/day_files.c). */
 static void add_history(struct recovery *run, const char *directory, const char *data_dir,
                         struct ph_arena *arena)
@@ -132,6 +154,7 @@ static int recover_from(struct recovery *run, const struct ph_config *config, co
         .is_dry = run->is_dry,
         .user = run->call->values[PH_CLI_USER],
         .into = run->call->values[PH_CLI_INTO],
+        .command = ph_cli_recover_command(run->call, "mirror recover", old->directory, &arena),
         .ctx = run,
         .user_added = on_user,
         .mailbox_done = on_mailbox,

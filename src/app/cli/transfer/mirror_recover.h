@@ -9,5 +9,8 @@
 
 /* Returns a peer that runs its operations through CHANNEL. */
 struct ph_admin_peer ph_cli_peer(struct ph_channel *channel);
+/* Returns the shell words that run COMMAND on DIRECTORY with the configuration of CALL. */
+const char *ph_cli_recover_command(const struct ph_cli_call *call, const char *command, const char *directory,
+                                   struct ph_arena *arena);
 
 #endif
