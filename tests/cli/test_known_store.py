@@ -101,7 +101,8 @@ def test_no_database_is_created_next_to_segments(offline, is_emptied):
     for words in (["serve"], ["domain", "add", "example.org"], ["schema", "upgrade"]):
         assert "posthouse.db is missing or empty" in refusal(offline, *words)
     assert {path: path.stat().st_size for path in offline.data_dir.rglob("*")} == before
-    offline.cli("restore", offline.directory / "backup", "--force")
+    result = offline.cli("restore", offline.directory / "backup", "--force", check=False)
+    assert (result.returncode, b"cannot tell" in result.stderr) == (0 if is_emptied else 65, True)
     assert messages(offline.start()) == 1
 
 

@@ -347,7 +347,7 @@ def test_a_promoted_mirror_keeps_its_state_and_gets_what_never_reached_it(tmp_pa
         with Client(mirror.address("imap", "none"), AL, PASSWORD) as client:
             for command in commands:
                 client.command(command)
-            return [line.octets.replace(b"\\Recent", b"") for line in client.lines]
+            return [line.octets.replace(b" \\Recent", b"") for line in client.lines]
 
     def state():
         return ask(b"STATUS Work (UIDVALIDITY)"), ask(b"EXAMINE Work", b"FETCH 1:* (UID FLAGS)")
