@@ -228,6 +228,18 @@ void ph_restore_outcome_returned(struct ph_restore_outcome *outcome, const char 
                PH_PLURAL(messages, "deleted message"));
 }
 
+void ph_restore_outcome_left_out(struct ph_restore_outcome *outcome, const char *user, const char *mailbox,
+                                 uint64_t messages)
+{
+    PH_LOCAL_ARENA(arena);
+    outcome->left_out += (json_int_t)messages;
+    print_mail(outcome, "leaves out", user, mailbox,
+               ph_arena_printf(
+                   &arena,
+                   "%s: removed by an administrator after the backup; `restore --user` brings such mail back",
+                   PH_PLURAL(messages, "message")));
+}
+
 void ph_restore_outcome_removed(struct ph_restore_outcome *outcome, const char *user)
 {
     json_array_append_new(list(outcome, "removed_users"), ph_cli_text(user));
@@ -310,10 +322,10 @@ bool ph_restore_outcome_report(struct ph_restore_outcome *outcome, const struct 
     if (is_compared) {
         json_object_update_new(
             end->report,
-            json_pack("{s:O, s:b, s:O, s:O, s:O, s:I}", "access", list(outcome, "access"),
+            json_pack("{s:O, s:b, s:O, s:O, s:O, s:I, s:I}", "access", list(outcome, "access"),
                       "access_is_complete", is_complete, "dropped_holds", list(outcome, "dropped_holds"),
                       "settings", list(outcome, "settings"), "removed_users", list(outcome, "removed_users"),
-                      "returned_messages", outcome->returned));
+                      "returned_messages", outcome->returned, "removed_messages", outcome->left_out));
     } else {
         ph_restore_warn_of_unknown_access(end->report);
     }

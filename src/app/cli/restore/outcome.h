@@ -14,6 +14,7 @@ struct ph_restore_outcome {
     size_t undone;      /* changes of access */
     json_int_t messages;
     json_int_t returned;
+    json_int_t left_out;
     json_t *lists;   /* the arrays of the JSON members, by name */
     json_t *printed; /* a set of lines */
 };
