@@ -102,6 +102,9 @@ static void on_mailbox(void *ctx, const char *user, const char *name, const stru
     if (counts->restored > 0) {
         ph_restore_outcome_returned(ctx, user, name, counts->restored);
     }
+    if (counts->removed > 0) {
+        ph_restore_outcome_left_out(ctx, user, name, counts->removed);
+    }
 }
 
 static int note_if_removed(struct ph_id user, void *ctx)
