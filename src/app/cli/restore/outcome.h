@@ -35,6 +35,9 @@ void ph_restore_outcome_problem(void *ctx, const char *where, const char *text);
 /* Notes mail that was deleted after the backup, and is back. */
 void ph_restore_outcome_returned(struct ph_restore_outcome *outcome, const char *user, const char *mailbox,
                                  uint64_t messages);
+/* The same for mail that an administrator has removed, and that stays away. */
+void ph_restore_outcome_left_out(struct ph_restore_outcome *outcome, const char *user, const char *mailbox,
+                                 uint64_t messages);
 /* Notes something that the backup has, and that never reached the replaced mirror. */
 void ph_restore_outcome_from_backup(struct ph_restore_outcome *outcome, const char *kind, const char *name,
                                     const char *text);
