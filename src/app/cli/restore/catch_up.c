@@ -160,16 +160,21 @@ static void on_late_change(void *ctx, const struct ph_recovery_change *change)
     }
 }
 
+static int copy_baseline(const struct ph_catch_up *c, struct ph_error *err)
+{
+    ph_channel_enter(c->target->channel);
+    const int result = ph_baseline_copy(ph_channel_admin(c->origin->store.side.channel)->db,
+                                        ph_channel_admin(c->target->channel)->db, err);
+    ph_channel_leave(c->target->channel);
+    return result;
+}
+
 /* The backup stands for the former primary. The target is temporary in a dry run. */
 static int recover_backup(const struct ph_catch_up *c, struct ph_error *err)
 {
     const struct ph_restore_end *end = c->outcome->end;
     PH_LOCAL_ARENA(arena);
-    ph_channel_enter(c->target->channel);
-    const int result = ph_baseline_copy(ph_channel_admin(c->origin->store.side.channel)->db,
-                                        ph_channel_admin(c->target->channel)->db, err);
-    ph_channel_leave(c->target->channel);
-    PH_TRY(result);
+    PH_TRY(copy_baseline(c, err));
     const char *command = ph_cli_recover_command(end->call, "restore", end->call->words[0], &arena);
     return ph_recovery_run(&(struct ph_recovery){.old = ph_channel_admin(c->backup->channel),
                                                  .live = ph_cli_peer(c->target->channel),

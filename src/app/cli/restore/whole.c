@@ -341,8 +341,8 @@ static int check_needs(struct restore *r)
 {
     PH_LOCAL(ph_config_free) struct ph_config *present = ph_restore_present_config(r->call);
     struct ph_restore_end end = end_of(r, present, r->target, r->has_old_store ? r->target : NULL);
-    PH_TRY(ph_restore_check_needs(&end, r->is_own_site || r->config == NULL, &r->err));
-    return ph_restore_check_people(&end, &r->err);
+    const int result = ph_restore_check_needs(&end, r->is_own_site || r->config == NULL, &r->err);
+    return result == PH_OK ? ph_restore_check_people(&end, &r->err) : result;
 }
 
 /* With --accept-incomplete, run() has read the generation. */
