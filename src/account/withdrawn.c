@@ -2,6 +2,7 @@
 /*
  * Each note is a partition of its own, so that none grows on Cassandra. Its value has three lines: the time, and the user and the domain
  * of its cause. A value with only the time is that of a note which was stored under names, and has no cause.
+ * In a note from another store, the first line also has the time of its recovery.
  *
  * The first id of an address has the text of that address. Any other id is listed under each address at which it had a note or a rename.
  */
@@ -147,6 +148,19 @@ int ph_withdrawn_note_mapping(struct ph_accounts *accounts, const struct ph_mapp
     return ph_withdrawn_note(accounts, &granted, err);
 }
 
+struct ph_bytes ph_withdrawn_recovered(struct ph_accounts *accounts, struct ph_bytes key,
+                                       struct ph_bytes value, struct ph_arena *arena)
+{
+    const size_t end = ph_bytes_find(value, '\n');
+    struct ph_bytes times = ph_bytes_first(value, end);
+    return !ph_bytes_eq(key, KEY)
+               ? value
+               : ph_bytes_str(ph_arena_printf(arena, "%s %" PRIu64 "%s",
+                                              ph_arena_strdup(arena, ph_bytes_next_word(&times)),
+                                              ph_account_states_now_us(ph_accounts_states(accounts)),
+                                              ph_arena_strdup(arena, ph_bytes_from(value, end))));
+}
+
 struct ph_withdrawal_cause ph_withdrawn_begin_cause(struct ph_withdrawal_cause cause)
 {
     const struct ph_withdrawal_cause outer = thread_cause;
@@ -290,6 +304,7 @@ struct note {
     bool is_by_id;
     struct ph_bytes user;
     struct ph_bytes domain;
+    uint64_t recovered_us;
 };
 
 static int read_note(struct ph_accounts *accounts, const struct ph_granted *stored, struct ph_arena *arena,
@@ -302,7 +317,9 @@ static int read_note(struct ph_accounts *accounts, const struct ph_granted *stor
     const struct ph_bytes cause = ph_bytes_from(value, end + 1);
     *out = (struct note){0, end < value.len, ph_bytes_first(cause, ph_bytes_find(cause, '\n')),
                          ph_bytes_from(cause, ph_bytes_find(cause, '\n') + 1)};
-    (void)ph_bytes_to_u64(ph_bytes_first(value, end), &out->at_us);
+    struct ph_bytes times = ph_bytes_first(value, end);
+    (void)ph_bytes_to_u64(ph_bytes_next_word(&times), &out->at_us);
+    (void)ph_bytes_to_u64(ph_bytes_next_word(&times), &out->recovered_us);
     return PH_OK;
 }
 
@@ -319,7 +336,7 @@ int ph_withdrawn_get(struct ph_accounts *accounts, const struct ph_granted *gran
 /* A source with a time knows who had each address, so the notes of a renamed holder are not its own. */
 static bool is_about(const struct note *note, const struct meaning *meaning, uint64_t as_of_us)
 {
-    return note->at_us > as_of_us && note->at_us <= meaning->until_us &&
+    return (note->at_us > as_of_us || note->recovered_us > as_of_us) && note->at_us <= meaning->until_us &&
            !(as_of_us > 0 && note->is_by_id && meaning->is_other);
 }
 

@@ -35,6 +35,10 @@ int ph_withdrawn_note_mapping(struct ph_accounts *accounts, const struct ph_mapp
                               struct ph_error *err) PH_MUST_USE;
 /* Records that ID has had its present address. Call it before a rename. */
 int ph_withdrawn_note_holder(struct ph_accounts *accounts, struct ph_id id, struct ph_error *err) PH_MUST_USE;
+/* Returns what to store for a row with KEY and VALUE from another store. The item stayed here until now, so a note also counts against
+ * the backups that were made since its time. Other rows stay as they are. */
+struct ph_bytes ph_withdrawn_recovered(struct ph_accounts *accounts, struct ph_bytes key,
+                                       struct ph_bytes value, struct ph_arena *arena);
 
 /* The user and the domain whose removal a thread is carrying out. Its notes say that their items ended only with those. */
 struct ph_withdrawal_cause {

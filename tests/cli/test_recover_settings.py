@@ -59,6 +59,20 @@ def test_every_change_is_applied_once(pair):
     check_changes_are_applied_once(*pair)
 
 
+def test_a_backup_from_before_the_recovery_does_not_undo_its_removals(pair, tmp_path):
+    old, new = pair
+    old.alias_add(TEAM, ALICE)
+    migrate(old, new)
+    old.cli("alias", "remove", TEAM, ALICE)
+    fail_over(old, new)
+    new.cli("backup", tmp_path / "backup")
+    recover(new, old.data_dir)
+    answer = ask(new, "restore", tmp_path / "backup", "--domain", DOMAIN)
+    assert [one["where"] for one in answer["skipped"]] == [TEAM]
+    assert TEAM not in new.cli("alias", "list").stdout.decode()
+    assert recover(new, old.data_dir)["changes"] == []
+
+
 def test_the_new_primary_wins_unless_the_old_one_has_ended_access(pair):
     old, new = pair
     old.cli("deputy", "add", ALICE, BOB)

@@ -4,6 +4,7 @@
 
 #include "account/holds.h"
 #include "account/record_rows.h"
+#include "account/withdrawn.h"
 #include "admin/account/account_data.h"
 #include "admin/audit/audit.h"
 #include "admin/recovery/recovery.h"
@@ -187,6 +188,10 @@ static int write_one(struct writing *w, struct ph_bytes *rest)
                ? flush(w)
                : PH_OK);
     w->plan_bytes += len - rest->len;
+    if (one.kind == NULL && one.is_put && ph_bytes_eq(one.table, PH_BYTES("annotation"))) {
+        struct ph_value *at = one.row.at;
+        at[2].bytes = ph_withdrawn_recovered(w->admin->accounts, at[1].bytes, at[2].bytes, w->arena);
+    }
     const unsigned days = w->admin->audit != NULL ? ph_audit_days(w->admin->audit) : 0;
     return ph_baseline_plan_row(&w->store, one.table, &one.row, one.is_put, days > 0 ? days : AUDIT_DAYS_MAX,
                                 &w->plan, w->err);
