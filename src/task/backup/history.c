@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/local.h"
@@ -39,7 +40,30 @@ static void close_lines(struct lines *lines)
     free(lines->text);
 }
 
-static int merge_day(const char *from, const char *to, const char *part, struct ph_error *err)
+/* Root writes with the rights of the owner of the data directory, whose server must be able to append. */
+static struct ph_backup_owner enter_owner(const char *data_dir)
+{
+    struct stat info;
+    const struct ph_backup_owner owner = geteuid() == 0 && stat(data_dir, &info) == 0
+                                             ? (struct ph_backup_owner){info.st_uid, info.st_gid}
+                                             : (struct ph_backup_owner){0};
+    ph_backup_owner_enter(owner);
+    return owner;
+}
+
+static void leave_owner(const struct ph_backup_owner *owner)
+{
+    ph_backup_owner_leave(*owner);
+}
+
+static int make_directory(const char *data_dir, const char *path, struct ph_error *err)
+{
+    PH_LOCAL(leave_owner) const struct ph_backup_owner owner = enter_owner(data_dir);
+    return ph_backup_make_directory(path, err);
+}
+
+static int merge_day(const char *from, const char *data_dir, const char *to, const char *part,
+                     struct ph_error *err)
 {
     PH_LOCAL(close_lines) struct lines old = {0};
     PH_LOCAL(close_lines) struct lines own = {0};
@@ -47,6 +71,7 @@ static int merge_day(const char *from, const char *to, const char *part, struct 
     if (old.file == NULL) {
         return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.180s", from);
     }
+    PH_LOCAL(leave_owner) const struct ph_backup_owner owner = enter_owner(data_dir);
     open_lines(&own, to);
     const int fd = open(part, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     FILE *out = fd < 0 ? NULL : fdopen(fd, "w");
@@ -82,7 +107,7 @@ static int add_day(const char *replaced, const char *target, const char *name, s
     PH_TRY(ph_backup_join(&from, err, replaced, as.text));
     PH_TRY(ph_backup_join(&to, err, target, as.text));
     PH_TRY(ph_backup_join(&part, err, target, "history/merging"));
-    return ph_backup_is_history(as.text) ? merge_day(from.text, to.text, part.text, err) : PH_OK;
+    return ph_backup_is_history(as.text) ? merge_day(from.text, target, to.text, part.text, err) : PH_OK;
 }
 
 int ph_backup_add_history(const char *replaced, const char *target, struct ph_error *err)
@@ -100,7 +125,7 @@ int ph_backup_add_history(const char *replaced, const char *target, struct ph_er
                    ? PH_OK
                    : ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.180s", from.text);
     }
-    int result = ph_backup_make_directory(to.text, err);
+    int result = make_directory(target, to.text, err);
     for (int i = 0; i < count; i++) {
         const int added = add_day(replaced, target, entries[i]->d_name, result == PH_OK ? err : NULL);
         result = result == PH_OK ? added : result;
