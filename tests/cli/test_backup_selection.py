@@ -108,7 +108,8 @@ def test_a_domain_has_all_its_rows_and_nothing_of_others(site, make_site):
     secrets = query(site.server.data_dir / "posthouse.db",
                     f"SELECT value FROM secret UNION SELECT private_key FROM outboundDkimKey WHERE domain = '{OTHER}' "
                     f"UNION SELECT CAST(password AS BLOB) FROM user WHERE domain = '{OTHER}'")
-    assert f"{marker(ANN)} inbox".encode() in found and b"rival" not in found and not [one for (one,) in secrets if one in found]
+    assert f"{marker(ANN)} inbox".encode() in found and not [one for (one,) in secrets if one in found]
+    assert b"rival" not in found.replace(b"arrivals", b"")  # the name of a table
     assert [json.loads(path.read_text())["files"] for path in backup.rglob("site.json")] == [[]]
     assert not query(backup / "copy/posthouse.db", "SELECT * FROM auditLog")
     assert rows_of(backup / "copy") == alone
