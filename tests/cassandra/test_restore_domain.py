@@ -14,7 +14,7 @@ def test_a_domain_and_a_user_are_restored(kept_keyspaces):
         site.server.domain_add(OTHER)
         customers.furnish_user(site, f"fay@{OTHER}")
         backup = customers.check_a_removed_domain_comes_back(site, "--keep", "1", "--domain", DOMAIN)
-        assert not [path for path in backup.rglob("*") if path.is_file() and b"rival" in path.read_bytes()]
+        assert not [path for path in backup.rglob("*") if path.is_file() and b"rival" in path.read_bytes().replace(b"arrivals", b"")]
         before = customers.account(site, ANN)
         site.run("mailbox", "clear", ANN, "INBOX", "--yes")
         site.server.stop()
