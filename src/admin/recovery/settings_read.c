@@ -88,6 +88,7 @@ static bool is_state(const struct ph_difference *item)
 static int decode(const struct ph_comparison *s, const struct ph_flat_row *old,
                   const struct ph_flat_row *live, char table[static 32], struct ph_difference *item)
 {
+    assert(old != NULL || live != NULL);
     const struct ph_value *at = (old != NULL ? old : live)->at;
     const char *types = ph_baseline_row_types(at[PH_ROW_TABLE].bytes);
     (void)snprintf(table, 32, "%.*s", (int)at[PH_ROW_TABLE].bytes.len,

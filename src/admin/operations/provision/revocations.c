@@ -196,8 +196,8 @@ static bool is_granted(struct ph_provision_plan *plan, int kind, const char *con
     const struct ph_provision_rules rules =
         ph_provision_read_rules(op, ph_rule_type_of((enum ph_account_state)kind), plan->stored_domains);
     for (const struct ph_provision_rule *rule = rules.items; rule < rules.items + rules.count; rule++) {
-        if (strcmp(rule->names[PH_RULE_SUBJECT], subject) == 0 &&
-            strcmp(rule->names[PH_RULE_KEY], names[PH_RULE_KEY]) == 0) {
+        if (ph_bytes_eq(ph_bytes_str(rule->names[PH_RULE_SUBJECT]), ph_bytes_str(subject)) &&
+            ph_bytes_eq(ph_bytes_str(rule->names[PH_RULE_KEY]), ph_bytes_str(names[PH_RULE_KEY]))) {
             return true;
         }
     }
@@ -266,6 +266,7 @@ static struct ph_objection objection_to_names(struct ph_provision_plan *plan, co
 {
     struct ph_arena *arena = &plan->op->arena;
     const char *const *names = offer->names;
+    assert(names[PH_RULE_SUBJECT] != NULL && names[PH_RULE_KEY] != NULL);
     for (unsigned part = PH_RULE_SUBJECT; part <= PH_RULE_KEY; part++) {
         const char *present = new_name_of(plan, names[part]);
         if (present != NULL && (part == PH_RULE_KEY || strcmp(present, names[PH_RULE_KEY]) != 0)) {
