@@ -130,8 +130,8 @@ def test_an_import_reads_the_same_whatever_the_maildrop_holds(sites, tmp_path, p
         assert import_maildir(account, tmp_path, [f"old{number}" for number in range(size)]) == 0
         with site.meter.measure("pop3metadata", "pop3uidl") as cost:
             assert import_maildir(account, tmp_path, [f"new{number}" for number in range(5)]) == 0
-        # At most twice per import, the first page of the maildrop shows whether the mailbox is empty.
-        assert cost.rows["pop3metadata"] <= 2 * size + 5
+        # At most twice per import, the first page of the maildrop shows whether the mailbox is empty. The inventory lists it once.
+        assert cost.rows["pop3metadata"] <= 3 * size + 5
         costs.append((cost.reads, cost.rows["pop3uidl"]))
         assert {"old0", "new4"} <= set(uidls_of(account))
     # One read for each message, and one for the batch, which shows that the index is complete.
