@@ -26,9 +26,15 @@ def test_a_fixed_fault_does_not_return(simulator, path):
 
 
 def test_one_release_of_the_queue_sends_failed_mail_once(simulator):
-    """The message fails once, and again after each of the two releases that end the run."""
+    """The message fails once, and at most once more for each of the releases that end the run."""
     plan = Plan.parse((ROOT / "tests/simulation/fixed/bounce-for-a-leaver.plan").read_text())
-    assert 1 <= sum("event=dsn-dropped" in line for line in simulator.run(plan, "log").trace) <= 3
+    trace = simulator.run(plan, "log").trace
+    drops = [at for at, line in enumerate(trace) if "event=dsn-dropped" in line]
+    releases = [at for at, line in enumerate(trace) if "event=admin" in line and 'operation="queue release"' in line]
+    assert drops
+    for count, at in enumerate(drops):  # one release may still be running
+        assert count <= sum(drops[0] < one < at for one in releases) + 1
+    assert len(drops) <= 1 + sum(one > drops[0] for one in releases)
 
 
 @pytest.mark.extended
