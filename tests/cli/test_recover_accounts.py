@@ -313,6 +313,30 @@ def test_a_user_who_was_removed_here_gets_nothing_back(pair):
     assert (account(target, CAROL).count(), account(target, BOB).count()) == (0, 1), "only a bounce"
 
 
+@pytest.mark.parametrize("is_removed_again", [False, True])
+def test_a_user_whom_the_old_primary_has_restored_is_recovered(pair, tmp_path, is_removed_again):
+    source, target = pair
+    account(source, CAROL).deliver(letter("backed up"))
+    source.stop()
+    source.cli("backup", tmp_path / "backups")
+    source.start()
+    source.cli("user", "remove", CAROL, "--yes")
+    migrate(source, target)
+    source.cli("restore", tmp_path / "backups", "--user", CAROL)
+    account(source, CAROL).deliver(letter("new"))
+    fail_over(source, target)
+    if is_removed_again:
+        target.user_add(CAROL, PASSWORD)
+        target.cli("user", "remove", CAROL, "--yes")
+        assert [f"--user {CAROL} --into NAME" in text for text in problems(target, source)] == [True]
+        assert CAROL.encode() not in target.cli("user", "list").stdout
+        return
+    dry = recover(target, source.data_dir, "--dry-run")
+    assert dry == {**recover(target, source.data_dir), "dry_run": True} and dry["not_recovered"] == []
+    assert recover(target, source.data_dir)["messages"] == 0
+    assert subjects(target, b"INBOX", CAROL) == ["backed up", "new"]
+
+
 def test_queued_mail_follows_a_user_who_was_renamed_twice(pair):
     source, target = pair
     source.cli("user", "rename", CAROL, CAROL2)

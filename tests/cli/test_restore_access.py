@@ -489,8 +489,8 @@ def test_a_generation_from_the_future_does_not_hide_a_replaced_store(site):
     site.run("user", "suspend", BOB)
     restore(site, "--generation", first, *ROLLBACK)
     restore(site, "--generation", future, KEEP, MAIL)
-    assert site.inbox(ANN) == ["newer"]
-    assert not works(site, BOB)
+    assert site.inbox(ANN) == []
+    assert BOB in users(site) and not works(site, BOB)
 
 
 def test_recovered_mail_is_not_recovered_a_second_time(site):

@@ -317,6 +317,46 @@ def test_what_a_rollback_has_dropped_stays_away(site):
         assert (site.login(AL, stolen) == logins.OK, site.inbox(AL)) == (False, [])
 
 
+def test_a_newer_backup_brings_back_nothing_else_that_a_rollback_has_dropped(site):
+    first = backup(site)
+    site.run("alias", "add", TEAM, AL)
+    site.run("alias", "add", f"again@{DOMAIN}", AL)
+    assert site.receive(AL, "backed up") == 250
+    second = backup(site)
+    assert site.receive(AL, "dropped") == 250
+    site.add(CY)
+    site.run("alias", "remove", f"again@{DOMAIN}", AL)
+    site.run("user", "leave", BO)
+    site.server.user_passwd(AL, "a dropped password")
+    restore(site, "--generation", first, *ROLLBACK)
+    site.run("alias", "add", f"again@{DOMAIN}", AL)
+    third = backup(site)
+    for generation in second, third, second:
+        assert restore(site, "--generation", generation)["access"] == []
+        assert (users(site), site.login(AL), site.login(BO), site.inbox(AL)) == ([AL, BO], logins.OK, logins.OK, ["backed up"])
+        assert TEAM in str(site.run("alias", "list")) and "again@" in str(site.run("alias", "list"))
+
+
+def test_a_password_that_only_the_backup_has_ends_with_a_dropped_change(site):
+    first = backup(site)
+    site.add(CY)
+    for user in AL, BO:
+        site.server.user_passwd(user, "a password in the backup")
+    phone = site.app_password(CY)
+    second = backup(site)
+    for user in AL, BO:
+        site.server.user_passwd(user, "a dropped password")
+    site.run("app-password", "revoke", CY, "phone")
+    dropped = site.app_password(CY)
+    restore(site, "--generation", first, *ROLLBACK)
+    site.server.user_passwd(BO, "the present password")
+    report = restore(site, "--generation", second)
+    assert [one["name"] for one in report["access"] if "user passwd" in one["text"]] == [AL]
+    secrets = PASSWORD, "a password in the backup", "a dropped password", "the present password", phone, dropped
+    working = [[secret for secret in secrets if site.login(user, secret) == logins.OK] for user in (AL, BO, CY)]
+    assert working == [[], ["the present password"], [PASSWORD]]
+
+
 def test_a_restored_store_continues_the_replaced_one(site):
     first = backup(site)
     site.add(CY)

@@ -308,8 +308,13 @@ class Store:
                 self.add_mail(person, source)
         self.offer_grants(source, source.people())
 
-    def restore_site(self, source):
-        """Keeps all that this store has. Only a backup from a dropped history has items to add."""
+    def restore_site(self, source, dropped):
+        """Keeps all that this store has. Only a backup from a dropped history has items to add.
+
+        DROPPED has the stores that rollbacks have replaced, the oldest first. Nothing of theirs returns, but a grant or a password that
+        they have ended is not given back. Such a password has still replaced this store's, so the user may be left without one.
+        """
+        ended = {key: self.values(*key) for key in source.items if source.has_ended_in(dropped, key)}
         newer = {key: theirs for key, theirs in source.items.items() if self.lacks(key, theirs)}
         for person in source.people():
             if ("user", person) not in self.items:
@@ -319,12 +324,25 @@ class Store:
             if key[0] in ("user", "state", "lockdown", "password"):
                 self.loosen(key[1])
                 self.allow(("state", key[1]), frozenset([LOCKED, LEFT]))
+        for key, mine in ended.items():
+            self.narrow(key, self.values(*key) - (source.values(*key) - mine) or OFF)
+            self.allow(key, OFF if key in newer else frozenset())
         for person in source.people():
             if True in self.values("user", person):
                 self.add_mail(person, source, is_site=True)
         if not source.backups <= self.backups:
             self.backups &= source.backups
             self.imported = {key: counts & source.imported.get(key, collections.Counter()) for key, counts in self.imported.items()}
+
+    def has_ended_in(self, dropped, key):
+        """Returns whether a grant or a password of this backup is in no dropped store, back to one that continues the backup."""
+        value = self.value(*key) if key[0] in (*GRANTS, "password") else None
+        for store in reversed(dropped):
+            if not value or value in store.values(*key):
+                return False
+            if self.backups <= store.backups:
+                return True
+        return False
 
     def lacks(self, key, theirs):
         mine = self.item(*key)
@@ -352,7 +370,8 @@ class Store:
         had_mail = {person for (person, subject), mail in self.mail.items() if mail.events - old.mail.get((person, subject), Mail()).events}
         present = set(self.people())
         for key, item in old.items.items():
-            if key not in theirs and self.lacks(key, item):
+            has_returned = any(old.item("user", person).time > max(last_pass, item.time) for person in people_of(key))
+            if key not in theirs and (self.lacks(key, item) or (has_returned and key not in mine)):  # its removal may have ended the item
                 self.allow(key, item.values)
         for key, item in theirs.items():
             before = self.values(*key)

@@ -67,6 +67,7 @@ class Steps:
         self.numbers, self.recent, self.latest = itertools.count(1), None, None
         self.backups, self.exports, self.dumps, self.sources = [], [], [], []
         self.backup_directory = site.primary.backups / "0"
+        self.dropped = []  # the models that rollbacks have replaced
         self.mirrored = self.former = None  # the model at the last pass; the former primary
         self.last_pass, self.needs_recovery = 0, False  # the step of the pass before the promotion
         self.current = "furnish"  # names the step in a violation
@@ -570,12 +571,13 @@ class Steps:
     def restore_site(self):
         backup = self.replace_store(*["--keep-revocations", "--keep-newer-mail"] * self.site.is_released)
         is_continued = backup.backups <= self.model.backups
-        self.model.restore_site(backup)
+        self.model.restore_site(backup, self.dropped)
         self.site.probe(keeps_places=is_continued)
 
     def rollback(self):
         if self.site.is_released:
             raise NoChoice
+        self.dropped.append(self.model)
         self.site.model = self.model.rolled_back(self.replace_store("--rollback", "--yes"), self.everybody())
         self.site.probe(keeps_places=False)
 

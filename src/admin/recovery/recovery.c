@@ -5,6 +5,7 @@
 #include "admin/recovery/recovery-private.h"
 #include "base/local.h"
 #include "db/evidence.h"
+#include "migrate/store/queued.h"
 #include "migrate/store/standby.h"
 
 static int take_content(void *ctx, struct ph_bytes bytes, struct ph_error *err)
@@ -105,6 +106,20 @@ int ph_recovery_prepare(const struct ph_admin *restored, const struct ph_admin *
     return ph_baseline_record_restore(&store, source.identity, err);
 }
 
+void ph_recovery_list(const struct ph_admin *store, struct ph_buf *keys)
+{
+    PH_LOCAL_ARENA(arena);
+    const struct ph_migration_store layers = ph_admin_migration_store(store, &arena);
+    struct ph_queued_ids ids = {0};
+    (void)!ph_baseline_put_rows(&layers, keys, &(struct ph_error){0});
+    (void)!ph_queued_ids(store->queue, false, &ids, &(struct ph_error){0});
+    for (size_t i = 0; i < ids.list.count; i++) {
+        ph_baseline_put(keys, PH_BASELINE_QUEUED, ph_baseline_name(&ids.list.items[i]));
+    }
+    ph_array_fini(&ids.list);
+    ph_baseline_sort(keys);
+}
+
 /* A store that does not continue the backup lacks what its own backup lacked, and that is no change. The live store remembers such a
  * store for a later `mirror recover`. */
 static int choose_base(struct ph_recovery_run *run)
@@ -153,7 +168,8 @@ static int begin(struct ph_recovery_run *run)
 static int add_mail(struct ph_recovery_run *run)
 {
     PH_TRY(ph_recovery_skip_damage(run, ph_recovery_queue(run), "queued mail"));
-    return run->recovery->scope != PH_RECOVER_NOTHING || run->recovery->is_dry
+    return run->recovery->present == NULL &&
+                   (run->recovery->scope != PH_RECOVER_NOTHING || run->recovery->is_dry)
                ? ph_recovery_skip_damage(run, ph_recovery_mail(run), "users")
                : PH_OK;
 }

@@ -46,6 +46,9 @@ struct ph_recovery {
     /* For a series of replaced stores, the newest first; else NULL. Each run skips what the newer stores have
      * accounted for, and adds its own. */
     struct ph_buf *known;
+    /* NULL, unless a rollback has dropped OLD: ph_recovery_list of the store that is being replaced. Nothing is then added from OLD.
+     * It only ends access that the live store gives and the replaced one did not. */
+    const struct ph_buf *present;
     void *ctx;
     void (*user_added)(void *ctx, const char *user, bool is_in_directory);
     void (*mailbox_done)(void *ctx, const char *user, const char *mailbox, uint64_t messages);
@@ -57,6 +60,9 @@ struct ph_recovery {
 /* Records in RESTORED what it has now, so that the rest can be recovered from REPLACED, which may be the same store. */
 int ph_recovery_prepare(const struct ph_admin *restored, const struct ph_admin *replaced,
                         struct ph_error *err) PH_MUST_USE;
+
+/* Fills KEYS with the settings and the queued mail of STORE, as far as they can be read. */
+void ph_recovery_list(const struct ph_admin *store, struct ph_buf *keys);
 
 /* PH_EINVALID: the old store is not the former primary of the live one. */
 int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err) PH_MUST_USE;

@@ -250,6 +250,11 @@ static int compare(void *ctx, const struct ph_flat_row *old, const struct ph_fla
 {
     struct ph_recovery_run *run = ctx;
     const struct ph_uuid *id = &(old != NULL ? old : live)->at[0].uuid;
+    const struct ph_buf *present = run->recovery->present;
+    if (present != NULL && (live == NULL || (run->recovery->scope != PH_RECOVER_NOTHING &&
+                                             is_known(present, PH_BASELINE_QUEUED, id)))) {
+        return PH_OK;
+    }
     if (old == NULL) {
         return follow_absence(run, id);
     }

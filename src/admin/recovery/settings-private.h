@@ -22,6 +22,8 @@ enum ph_fact {
     PH_IS_ADDED = 1 << 9,     /* by this run, like the next */
     PH_IS_CLOSED = 1 << 10,
     PH_IS_LOCKED_DOWN = 1 << 11, /* by the old store */
+    PH_IS_ISSUED = 1 << 12,      /* the live store has given it its address since the baseline */
+    PH_IS_BACK = 1 << 13,        /* the live store has this user or domain, and recovery->present does not */
 };
 
 enum { PH_DIFFERENCE_IDS = 3 };
@@ -46,6 +48,8 @@ struct ph_difference {
     bool by_live;
     bool is_quiet; /* it is bookkeeping, and not reported */
     bool is_late;  /* a share of a mailbox that the live store gets with the mail */
+    bool is_back;  /* the live store differs from recovery->present in this row */
+    bool is_void;  /* the user is left without a password */
     bool is_kept;
     const char *why;
 };

@@ -9,8 +9,10 @@
 #include "admin/account/rule_types.h"
 #include "admin/recovery/settings-private.h"
 #include "admin/recovery/settings_write.h"
+#include "auth/password/foreign_hash.h"
 #include "base/json.h"
 #include "base/local.h"
+#include "store/account/directory_link.h"
 
 enum { BATCH_BYTES = 256 * 1024 };
 
@@ -159,6 +161,9 @@ static void note_live_change(struct ph_comparison *s, const struct ph_difference
     if (unit != NULL && (item->is_in_live || !ph_difference_is(item, PH_RECORD_FACTOR_SECRETS))) {
         ph_comparison_add_facts(s, ph_id_stored(ph_bytes_str(unit)), PH_IS_LOCKED);
     }
+    if (ph_difference_is(item, PH_ACCOUNT_ADDRESS)) {
+        ph_comparison_add_facts(s, ph_id_of(s->live, item->name), PH_IS_ISSUED);
+    }
     if (ph_difference_is(item, PH_DOMAIN_CUSTOMER) ||
         (item->is_in_live &&
          (ph_difference_is(item, PH_ACCOUNT_EPOCH) || ph_difference_is(item, PH_ACCOUNT_CLOSED) ||
@@ -191,6 +196,34 @@ static bool is_in_scope(const struct ph_comparison *s, const struct ph_differenc
         (item->effect & (PH_GRANTS | PH_RESTRICTS)) == PH_GRANTS && !ph_difference_is(item, PH_RECORD_USER);
     return scope == PH_RECOVER_MAIL && item->is_put &&
            (strcmp(item->table, "domains") == 0 || (is_of_new && !grants));
+}
+
+/* Reports whether ITEM, of a store that a rollback has dropped, still counts. A grant or a password that it replaces ends without a
+ * successor. Of the rows without a kind, the audit log and the notes of removals stay. */
+static bool outlasts_rollback(const struct ph_comparison *s, struct ph_difference *item)
+{
+    if (item->kind == NULL || is_part_of_lockdown(s, item)) {
+        return item->kind != NULL || only_rises(item) || strcmp(item->table, "auditLog") == 0;
+    }
+    const bool is_user = ph_difference_is(item, PH_RECORD_USER);
+    if (!item->is_back || is_of_addresses(item) || ph_difference_is(item, PH_ACCOUNT_APPROVED)) {
+        return false;
+    }
+    if (!item->is_put || !item->is_in_live) {
+        return ph_difference_ends_access(item) && (!is_user || has(s, item->ids[0], PH_IS_BACK));
+    }
+    if (is_user && !item->is_quiet) { /* a hash that a login has renewed is taken as it is */
+        item->row = (struct ph_flat_row){.at = {item->row.at[0], ph_text_str(PH_FOREIGN_HASH_NONE),
+                                                ph_text_str(ph_foreign_hash_alg), ph_null(), ph_null(),
+                                                ph_null(), ph_null()}};
+        item->is_void = !item->by_live && !ph_bytes_eq(item->live.at[2].bytes, PH_DIRECTORY_ALG);
+        return item->is_void;
+    }
+    if (!is_user && (item->effect & (PH_GRANTS | PH_RESTRICTS)) == PH_GRANTS) {
+        item->is_put = false;
+        item->row = item->live;
+    }
+    return item->effect != 0;
 }
 
 /* Returns why the live store has a say against ITEM, or NULL. */
@@ -266,6 +299,16 @@ static struct ph_id subject_of(const struct ph_comparison *s, const struct ph_di
     return ph_difference_is(item, PH_ACCOUNT_ADDRESS) ? ph_id_of(s->run->states, item->name) : item->ids[0];
 }
 
+/* Reports whether the old store has brought back ID, a user who was removed before the baseline. */
+static bool has_returned(const struct ph_comparison *s, struct ph_id id)
+{
+    const struct ph_bytes address = ph_id_address(s->live, id);
+    const struct ph_address_row end = ph_address_row(s->live, address);
+    return is_new_user(s, id) && !has(s, end.id, PH_IS_ISSUED) &&
+           !ph_baseline_has(&s->run->own, PH_BASELINE_ACCOUNT, id.text) &&
+           ph_address_row(s->run->states, address).since_us >= end.since_us;
+}
+
 static void propose_address(struct ph_comparison *s, struct ph_difference *item)
 {
     const struct ph_id id = subject_of(s, item);
@@ -279,7 +322,7 @@ static void propose_address(struct ph_comparison *s, struct ph_difference *item)
         return;
     } else if (is_taken(s, id)) {
         item->is_quiet = true;
-    } else if (ph_id_has_ended(s->live, id) && !ph_comparison_is_skipped(s, id)) {
+    } else if (ph_id_has_ended(s->live, id) && !ph_comparison_is_skipped(s, id) && !has_returned(s, id)) {
         item->why = "the account was removed here";
     } else if (item->by_live) {
         item->why = CHANGED_HERE;
@@ -451,6 +494,10 @@ static int decide_all(struct ph_comparison *s)
             ph_comparison_add_facts(s, item->ids[0], PH_IS_LOCKED_DOWN);
         }
     }
+    for (size_t i = 0; s->run->recovery->present != NULL && i < s->items.count; i++) {
+        struct ph_difference *item = &s->items.items[i];
+        item->by_old = item->by_old && outlasts_rollback(s, item);
+    }
     PH_TRY(decide_holders(s, "domains", true));
     PH_TRY(decide_holders(s, "user", false));
     decide_addresses(s);
@@ -596,7 +643,7 @@ int ph_recovery_settings(struct ph_recovery_run *run, int (*add_mail)(struct ph_
     }
     PH_TRY(ph_recovery_note(run));
     PH_TRY(writes ? write_stages(&s, DOMAINS, REMOVALS) : PH_OK);
-    if (run->recovery->scope == PH_RECOVER_ALL && run->has_absences) {
+    if (run->recovery->scope == PH_RECOVER_ALL && run->has_absences && run->recovery->present == NULL) {
         /* A row that both stores have removed leaves no trace, and may be added here again. */
         ph_baseline_put(&run->recovered, PH_BASELINE_APPLIED, ph_buf_view(&s.lists[0]));
         PH_TRY(ph_recovery_note(run));

@@ -171,10 +171,14 @@ static int survey(void *ctx, const struct ph_flat_row *old, const struct ph_flat
     char table[32];
     PH_TRY(decode(s, old, live, table, &item));
     const struct ph_value *at = item.row.at;
+    const struct ph_buf *present = s->run->recovery->present;
+    const unsigned back =
+        present != NULL && live != NULL && !ph_baseline_has(present, PH_BASELINE_KEY, item.key) ? PH_IS_BACK
+                                                                                                : 0U;
     if (is_of(&item, "user")) {
-        note_user(r, &item, sides);
+        note_user(r, &item, sides | back);
     } else if (is_of(&item, "domains")) {
-        ph_comparison_add_facts(s, joined(s, PH_BYTES(""), at[0].bytes), sides);
+        ph_comparison_add_facts(s, joined(s, PH_BYTES(""), at[0].bytes), sides | back);
     } else if (is_of(&item, "rrt")) {
         const struct ph_bytes name = (old != NULL ? old : live)->at[PH_ROW_NAME].bytes;
         const bool is_common =
@@ -463,6 +467,11 @@ static void judge(const struct reading *r, struct ph_difference *item, struct ph
     item->by_live = item->is_in_live ? !ph_baseline_has(&run->common, PH_BASELINE_ROW, live_name)
                                      : ph_baseline_has(&run->common, PH_BASELINE_KEY, item->key);
     item->by_live |= ph_baseline_has(&run->common, PH_BASELINE_DECLINED, item->mark);
+    const struct ph_buf *present = run->recovery->present;
+    item->is_back = present != NULL &&
+                    (item->is_in_live
+                         ? !ph_baseline_has(present, PH_BASELINE_ROW, live_name)
+                         : ph_baseline_has(present, PH_BASELINE_KEY, item->key) || (facts & PH_IS_BACK) != 0);
     if (item->is_put) {
         /* A newer store of a series has had the row, and answers for it. */
         const bool is_known =

@@ -183,7 +183,7 @@ void ph_comparison_report(struct ph_comparison *s, const struct ph_difference *i
         change.is_access |= (item->effect & PH_GRANTS) != 0;
     } else if (is_user && (facts & PH_IS_COMMON) != 0) {
         change.kind = "password";
-        change.text = "changed";
+        change.text = item->is_void ? "revoked; `posthouse user passwd` sets one" : "changed";
     } else if (is_user) {
         change.text = "added";
         change.is_access = false;

@@ -12,6 +12,7 @@
 #include "account/accounts.h"
 #include "account/ids.h"
 #include "admin/health/backup_state.h"
+#include "admin/recovery/recovery.h"
 #include "app/cli/restore/people.h"
 #include "app/command/terminal.h"
 #include "base/json.h"
@@ -58,6 +59,7 @@ static int read_record(struct ph_db *db, struct ph_restore_record *out, struct p
         out->since_us = out->restored_us;
     }
     out->is_final = ph_bytes_eq(ph_bytes_next_word(&row.state), PH_BYTES("final"));
+    out->is_rollback = ph_bytes_eq(ph_bytes_next_word(&row.state), PH_BYTES("rollback"));
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
@@ -82,6 +84,20 @@ int ph_lineage_note_unissued(const struct ph_lineage *lineage, const struct ph_s
     return result;
 }
 
+/* A restore that has kept all since a rollback continues the backups since then. Returns that time, or NOW_US. */
+static uint64_t kept_since_us(const struct ph_lineage *l, uint64_t now_us)
+{
+    const struct ph_cli_call *call = l->end->call;
+    const bool keeps_all = !ph_cli_has(call, PH_CLI_NO_KEEP_REVOCATIONS) &&
+                           !ph_cli_has(call, PH_CLI_ROLLBACK) && l->unreadable.count == 0;
+    for (size_t i = 0; keeps_all && i + 1 < l->stores.count && l->stores.items[i]->is_whole; i++) {
+        if (l->stores.items[i]->record.is_rollback) {
+            return l->stores.items[i]->record.since_us;
+        }
+    }
+    return now_us;
+}
+
 int ph_lineage_record(const struct ph_lineage *lineage, struct ph_db *db,
                       const struct ph_replaced_store *continued, struct ph_error *err)
 {
@@ -94,15 +110,17 @@ int ph_lineage_record(const struct ph_lineage *lineage, struct ph_db *db,
         const struct ph_cli_call *call = lineage->end->call;
         const bool has_kept = !ph_cli_has(call, PH_CLI_NO_KEEP_REVOCATIONS) &&
                               lineage->stores.count + lineage->unreadable.count > 0;
-        r = (struct ph_restore_record){now_us, now_us, since_us, backup_time_us(lineage),
+        r = (struct ph_restore_record){now_us, kept_since_us(lineage, now_us), since_us,
+                                       backup_time_us(lineage),
                                        has_kept || ph_cli_has(call, PH_CLI_ROLLBACK)};
     }
     PH_LOCAL_ARENA(arena);
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
     const char *times =
-        ph_arena_printf(&arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "%s", now_us, r.backup_us,
-                        r.since_us, r.backup_since_us, r.is_final ? " final" : "");
+        ph_arena_printf(&arena, "%" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "%s%s", now_us, r.backup_us,
+                        r.since_us, r.backup_since_us, r.is_final ? " final" : "",
+                        ph_cli_has(lineage->end->call, PH_CLI_ROLLBACK) ? " rollback" : "");
     ph_store_task_progress_put(&plan, PH_BYTES(RECORD_NAME),
                                &(struct ph_task_progress){PH_BYTES(""), ph_bytes_str(times)},
                                (int64_t)(now_us / 1000));
@@ -238,8 +256,12 @@ static bool place_store(const struct ph_lineage *l, struct ph_replaced_store *on
     int64_t serial = 0;
     (void)!ph_backup_read_manifest(l->end->call->words[0], l->end->generation, &manifest, NULL);
     const bool is_copy = ph_json_flag(manifest, "copy");
-    if (k->is_same) { /* a store commits the serial of a backup before that begins */
-        one->has_gone_back = !one->store.lacks_settings &&
+    /* A store commits the serial of a backup before that begins. A later restore may have kept all of that state without a pass. */
+    if (k->is_same) {
+        const uint64_t backup_us = backup_time_us(l);
+        const bool is_restored_since = 0 < one->record.since_us && one->record.since_us <= backup_us &&
+                                       backup_us < one->record.restored_us;
+        one->has_gone_back = !one->store.lacks_settings && !is_restored_since &&
                              ph_backup_state_serial(k->old, &serial, NULL) == PH_OK &&
                              serial < ph_json_number(manifest, "serial");
         return true;
@@ -354,6 +376,13 @@ int ph_lineage_open(struct ph_lineage *lineage, const struct ph_side_store *back
             continue;
         }
         one->is_same = k.is_same;
+        one->present = last != NULL ? last->present : NULL;
+        if (last != NULL && last->present == NULL && last->record.is_rollback) {
+            one->present = &lineage->present;
+            lineage->present = PH_BUF(SIZE_MAX);
+            ph_recovery_list(ph_channel_admin(lineage->stores.items[0]->store.side.channel),
+                             &lineage->present);
+        }
         check_whole(lineage, one);
         ph_array_push(&lineage->stores, one);
         last = one;
@@ -374,6 +403,7 @@ void ph_lineage_fini(struct ph_lineage *lineage)
     for (size_t i = 0; i < lineage->stores.count; i++) {
         close_store(&lineage->stores.items[i]->store);
     }
+    ph_buf_fini(&lineage->present);
     ph_array_fini(&lineage->stores);
     ph_array_fini(&lineage->directories);
     ph_array_fini(&lineage->unreadable);

@@ -21,6 +21,7 @@ struct ph_restore_record {
     uint64_t backup_us;
     bool
         is_final; /* a restore of one of those needs no older store: this one is a rollback, or has kept what it could */
+    bool is_rollback; /* the last restore was one */
 };
 
 struct ph_replaced_store {
@@ -32,6 +33,7 @@ struct ph_replaced_store {
     bool has_lagged;    /* it is a promoted mirror of the backup's store, and may lack some of that */
     bool has_gone_back; /* to a state from before the backup */
     bool is_whole;      /* it has lost no rows, and is no unfinished copy */
+    const struct ph_buf *present; /* as in struct ph_recovery: set if a rollback has dropped this store */
 };
 
 /* Set the first two members, and zero the others. */
@@ -41,6 +43,7 @@ struct ph_lineage {
     PH_ARRAY(const char *) directories;          /* the candidates, the newest first */
     PH_ARRAY(struct ph_replaced_store *) stores; /* those of them that are of this site; open */
     PH_ARRAY(const char *) unreadable;           /* in whole or in part */
+    struct ph_buf present;                       /* ph_recovery_list of the newest store, if one is dropped */
     bool is_complete;                            /* the stores cover all the time since the backup */
     struct ph_arena arena;
 };

@@ -178,6 +178,7 @@ int ph_restore_outcome_recover(struct ph_restore_outcome *outcome, const struct 
         .is_dry = outcome->end->is_dry || outcome->is_by_pass,
         .command = ph_cli_recover_command(end->call, "mirror recover", directory, &arena),
         .known = known,
+        .present = store->present,
         .ctx = outcome,
         .user_added = on_user,
         .mailbox_done = on_mailbox,

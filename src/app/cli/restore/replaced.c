@@ -123,7 +123,7 @@ static int catch_up(struct ending *e, const struct ph_replaced_store **out_conti
     const struct ph_replaced_store *oldest = count == 0 ? NULL : e->lineage.stores.items[count - 1];
     bool is_equal = false;
     if (e->outcome.scope != PH_RECOVER_ALL || oldest == NULL || !(oldest->is_origin || oldest->has_lagged) ||
-        !oldest->is_whole || oldest->has_gone_back) {
+        !oldest->is_whole || oldest->has_gone_back || oldest->present != NULL) {
         return ph_lineage_note_unissued(&e->lineage, &e->restored, e->err);
     }
     PH_TRY(open_copy(e, "backup", &e->backup));
