@@ -287,6 +287,17 @@ def test_what_a_lockdown_has_ended_is_not_listed_as_undone(site, options):
     assert "thief" not in str(site.run("alias", "list"))
 
 
+@pytest.mark.parametrize("options", [(UNDO,), ROLLBACK], ids=["settings", "rollback"])
+def test_no_file_brings_back_what_a_kept_lockdown_has_ended(site, options, tmp_path):
+    site.run("alias", "add", AL, "thief@example.net", "--type", "forward")
+    backup(site)
+    (tmp_path / "site.yaml").write_bytes(site.server.cli("dump").stdout)
+    site.run("user", "lockdown", AL)
+    restore(site, *options)
+    site.run("apply", "--yes", tmp_path / "site.yaml")
+    assert "thief" not in str(site.run("alias", "list"))
+
+
 def test_the_subscriptions_of_new_mailboxes_are_not_listed(site):
     backup(site)
     imap(site, b"CREATE Work", b"SUBSCRIBE Work")

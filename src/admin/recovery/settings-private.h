@@ -63,6 +63,7 @@ struct ph_comparison {
     struct ph_account_states *live;
     struct ph_account_states *merged; /* the live ones with the changes that are kept so far */
     uint64_t as_of_us;                /* the old store knows of no removal since then */
+    bool has_lockdown;                /* some id is PH_IS_LOCKED_DOWN */
 };
 
 unsigned ph_comparison_facts(const struct ph_comparison *s, struct ph_id id);

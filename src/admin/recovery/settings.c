@@ -172,10 +172,10 @@ static void note_live_change(struct ph_comparison *s, const struct ph_difference
     }
 }
 
-/* A lockdown suspends the user, and removes what they have granted. */
+/* A lockdown suspends the user, and removes what they have granted. A note of a removal does not show whose it is, so all count. */
 static bool is_part_of_lockdown(const struct ph_comparison *s, const struct ph_difference *item)
 {
-    if (item->is_put && is_lockdown(item)) {
+    if (item->is_put && (is_lockdown(item) || (s->has_lockdown && item->kind == NULL && only_rises(item)))) {
         return true;
     }
     return has(s, item->ids[0], PH_IS_LOCKED_DOWN) && has(s, item->ids[0], PH_IN_LIVE) &&
@@ -492,6 +492,7 @@ static int decide_all(struct ph_comparison *s)
         }
         if (item->by_old && item->is_put && ph_difference_is(item, PH_ACCOUNT_EPOCH)) {
             ph_comparison_add_facts(s, item->ids[0], PH_IS_LOCKED_DOWN);
+            s->has_lockdown = true;
         }
     }
     for (size_t i = 0; s->run->recovery->present != NULL && i < s->items.count; i++) {
