@@ -32,6 +32,7 @@ struct ph_import_stock {
     struct ph_buf records; /* of struct ph_import_listed */
     struct ph_tally tally; /* the live copies, the vault's, and those that are gone */
     struct ph_tally by_id; /* the same, with the id as origin */
+    struct ph_tally vault; /* the vault's copies in scope, newest first, with their index in `tally` as UID */
     struct facts *facts;
     const char *last_name; /* caches mailbox_of */
     uint32_t last_mailbox;
@@ -130,25 +131,52 @@ static void claim_record(struct ph_import_stock *stock, const struct ph_import_l
     }
 }
 
-/* A restore, and a client that moves by COPY, replace an imported message by one with a new id. The two count as one. */
+static int oldest_first(const void *one, const void *other)
+{
+    return ph_uuid_compare(&((const struct ph_copy *)one)->id, &((const struct ph_copy *)other)->id);
+}
+
+static int newest_first(const void *one, const void *other)
+{
+    return -oldest_first(one, other);
+}
+
+/* Returns the copies from FROM up to TO in ORDER, with their index as UID. The caller frees them. */
+static struct ph_copy *sorted(const struct ph_import_stock *stock, size_t from, size_t to,
+                              int (*order)(const void *, const void *))
+{
+    struct ph_copy *copies = ph_alloc((to - from + 1) * sizeof *copies);
+    for (size_t i = from; i < to; i++) {
+        copies[i - from] = stock->tally.copies[i];
+        copies[i - from].uid = i;
+    }
+    qsort(copies, to - from, sizeof *copies, order);
+    return copies;
+}
+
+/* A restore, and a client that moves by COPY, replace an imported message by one with a later id. The two count as one. */
 static void find_successors(struct ph_import_stock *stock, unsigned rule)
 {
     const size_t live = stock->inventory.copies.count;
-    PH_LOCAL_HEAP struct ph_copy *spare = ph_alloc((live + 1) * sizeof *spare);
+    struct facts *facts = stock->facts;
+    PH_LOCAL_HEAP struct ph_copy *spare = sorted(stock, 0, live, oldest_first);
+    PH_LOCAL_HEAP struct ph_copy *formers = sorted(stock, live, stock->tally.count, oldest_first);
     PH_LOCAL(ph_tally_fini) struct ph_tally tally = {spare, live};
     for (size_t i = 0; i < live; i++) {
-        spare[i] = stock->tally.copies[i];
-        spare[i].is_paired |= rule == PH_BY_DIGEST && stock->facts[i].is_recorded;
+        spare[i].is_paired |= rule == PH_BY_DIGEST && facts[spare[i].uid].is_recorded;
     }
-    for (size_t i = live; i < stock->tally.count; i++) {
-        struct ph_copy *former = &stock->tally.copies[i];
+    for (size_t i = 0, older = 0; i < stock->tally.count - live; i++) {
+        const struct ph_copy *former = &formers[i];
+        while (older < live && oldest_first(&spare[older], former) < 0) {
+            spare[older++].is_paired = true;
+        }
         struct ph_copy *found =
-            stock->facts[i].is_recorded && !former->is_paired ? ph_tally_find(&tally, former, rule) : NULL;
+            facts[former->uid].is_recorded && !former->is_paired ? ph_tally_find(&tally, former, rule) : NULL;
         if (found != NULL) {
-            found->is_paired = former->is_paired = true;
-            stock->facts[i].successor = (size_t)(found - spare);
-            stock->facts[found - spare].is_recorded = true;
-            stock->facts[found - spare].is_from_folder |= stock->facts[i].is_from_folder;
+            found->is_paired = stock->tally.copies[former->uid].is_paired = true;
+            facts[former->uid].successor = found->uid;
+            facts[found->uid].is_recorded = true;
+            facts[found->uid].is_from_folder |= facts[former->uid].is_from_folder;
         }
     }
 }
@@ -191,6 +219,8 @@ static int read_stock(const struct ph_import_pairing *pairing, struct ph_import_
     }
     each_record(stock, scope, note_record);
     PH_TRY(target->add_digests(target->ctx, inventory, copies, stored, err));
+    /* A hold also keeps the older copies of a message, which have been brought back already. */
+    stock->vault = (struct ph_tally){sorted(stock, live, stored, newest_first), stored - live};
     find_successors(stock, PH_BY_ORIGIN);
     find_successors(stock, PH_BY_DIGEST);
     for (size_t i = 0; i < count; i++) {
@@ -283,17 +313,23 @@ static void pair(const struct ph_import_pairing *pairing, struct ph_import_offer
     offer->name->new_keys += is_here && facts->is_followed && facts->origin == offer->origin ? 1 : 0;
 }
 
+/* A copy that stands for another source message stays. One with a successor does not stand for any, and its successor may be a twin. */
 static void take_from_vault(const struct ph_import_pairing *pairing, struct ph_import_offer *offer)
 {
-    static const struct step order[] = {
-        {PH_BY_ORIGIN, VAULTED}, {PH_BY_ORIGIN, DELETED}, {PH_BY_DIGEST, VAULTED}, {PH_BY_DIGEST, DELETED}};
-    for (size_t i = 0; i < sizeof order / sizeof order[0]; i++) {
-        struct ph_copy *copy = find(pairing, offer, order[i]);
-        if (copy != NULL && copy->mailbox != PH_NO_MAILBOX) {
+    struct ph_import_stock *stock = pairing->stock;
+    for (unsigned rule = PH_BY_ORIGIN; rule <= PH_BY_DIGEST; rule++) {
+        for (struct ph_copy *copy; (copy = ph_tally_find(&stock->vault, &offer->wanted, rule)) != NULL;) {
+            struct ph_copy *counted = &stock->tally.copies[copy->uid];
+            if (memcmp(&copy->digest, &offer->wanted.digest, sizeof copy->digest) != 0) {
+                break;
+            }
             copy->is_paired = true;
-            offer->message.vault_mailbox_id = pairing->stock->inventory.mailboxes.items[copy->mailbox].id;
-            offer->message.vault_message_id = copy->id;
-            return;
+            if (!counted->is_paired || stock->facts[copy->uid].successor != copy->uid) {
+                counted->is_paired = true;
+                offer->message.vault_mailbox_id = stock->inventory.mailboxes.items[copy->mailbox].id;
+                offer->message.vault_message_id = copy->id;
+                return;
+            }
         }
     }
 }
@@ -373,6 +409,8 @@ void ph_import_pairing_fini(struct ph_import_pairing *pairing)
     if (stock != NULL) {
         ph_tally_fini(&stock->tally);
         ph_tally_fini(&stock->by_id);
+        ph_tally_fini(&stock->vault);
+        free(stock->vault.copies);
         free(stock->tally.copies);
         free(stock->by_id.copies);
         free(stock->facts);

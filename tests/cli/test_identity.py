@@ -155,6 +155,20 @@ def test_a_message_that_the_former_primary_has_restored_is_recovered_once(stack,
     assert (subjects(target, b"INBOX"), subjects(target, b"Work"), vault(target)) == (SUBJECTS[1:], ["a"], [])
 
 
+def test_a_message_that_the_former_primary_has_imported_again_leaves_the_vault(stack, server, tmp_path):
+    target = store(stack, VAULT)
+    (tmp_path / "mail").mkdir()
+    (tmp_path / "mail/b.eml").write_bytes(letter("b"))
+    expunge(server, b"1:2")
+    migrate(server, target)
+    server.cli("import", ALICE, tmp_path / "mail")
+    assert vault(server) == ["a"]
+    server.stop()
+    release(target)
+    target.start()
+    assert (recover(target, server.data_dir)["messages"], vault(target)) == (1, ["a"])
+
+
 def test_recovering_one_recipient_leaves_the_copy_of_the_other(stack, server):
     target = store(stack, VAULT)
     migrate(server, target)

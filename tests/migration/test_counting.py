@@ -165,6 +165,44 @@ def test_an_own_export_adds_what_is_missing(site, tmp_path, kind):
     assert (mail_of(site), vault_of(site)) == (before, [])
 
 
+@pytest.mark.parametrize("twin", ["appended", "copied"])
+def test_a_twin_does_not_keep_what_an_export_adds_in_the_vault(site, tmp_path, twin):
+    text = message()
+    with session(site) as here:
+        here.add("Kept", 0)
+        ok(here.client.append("INBOX", None, None, text))
+        ok(here.client.select("INBOX"))
+        ok(here.client.copy("1", "Kept") if twin == "copied" else here.client.append("Kept", None, None, text))
+        site.exports(USER, tmp_path / "out")
+        site.cli("backup", tmp_path / "backup")
+        here.expunge("INBOX", "1")
+        if twin == "copied":
+            here.expunge("Kept", "1")
+        site.cli("restore", tmp_path / "backup", "--user", USER)
+        here.expunge("INBOX", "1")
+        assert (len(vault_of(site)), run(site, tmp_path / "out")) == (1, (1, 0))
+        assert (mail_of(site), vault_of(site)) == ({"INBOX": [text], "Kept": [text]}, [])
+        here.expunge("INBOX", "1")
+    assert run(site, tmp_path / "out") == (0, 0), "the key of the deleted message must not claim the twin"
+
+
+def test_an_export_takes_the_latest_held_copy(site, tmp_path):
+    site.cli("hold", "add", USER, "--reason", "case 1")
+    with session(site) as here:
+        here.add("INBOX", 1)
+        here.add("Kept", 0)
+        before = mail_of(site)
+        site.exports(USER, tmp_path / "out")
+        site.cli("backup", tmp_path / "backup")
+        here.expunge("INBOX", "1")
+        site.cli("restore", tmp_path / "backup", "--user", USER)
+        move(here, "INBOX", "1", "Kept")
+        here.expunge("Kept", "1")
+    assert run(site, tmp_path / "out") == (1, 0)
+    site.cli("deleted", "restore", USER, "--since", "1d")
+    assert mail_of(site) == before
+
+
 def test_an_export_replaces_a_damaged_message(store, tmp_path):
     store.add()
     run(store, make_maildir(tmp_path / "m", [b"Subject: a\r\n\r\n" + os.urandom(3000).hex().encode() + b"\r\n"]))

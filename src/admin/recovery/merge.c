@@ -292,6 +292,26 @@ static void subtract_deleted(struct run *run, struct ph_tally *tally, unsigned i
     }
 }
 
+/* An import into the source can have replaced a copy in its vault by one of another origin. The former's arrival has remained. */
+static void find_replaced(struct run *run)
+{
+    struct pairing *p = &run->mail;
+    PH_LOCAL(ph_tally_fini) struct ph_tally formers = {run->source.gone.items, run->source.gone.count};
+    for (size_t i = 0; i < p->count; i++) {
+        struct ph_copy *former = NULL;
+        while (!p->copies[i].is_paired && p->leaving[i] == NULL &&
+               (former = ph_tally_find(&formers, &p->copies[i], PH_BY_DIGEST)) != NULL &&
+               ph_uuid_compare(&former->id, &p->copies[i].id) < 0) {
+            struct ph_copy *deleted = ph_tally_find(&run->in_vault, former, PH_BY_ORIGIN);
+            former->is_paired = true;
+            if (deleted != NULL && ph_uuid_eq(&deleted->id, &former->id)) {
+                deleted->is_paired = true;
+                p->leaving[i] = deleted;
+            }
+        }
+    }
+}
+
 /* A hold also keeps the copies that were restored before. The newest one is that of the last deletion. */
 static void reverse(struct ph_copy *copies, size_t count)
 {
@@ -323,6 +343,7 @@ static int pair(struct run *run)
         subtract(&run->deleted, false, &run->in_mailboxes, run->targets, PH_BY_ORIGIN);
         subtract(&run->deleted, false, &run->gone, run->vaults, PH_BY_ORIGIN);
     }
+    find_replaced(run);
     for (size_t i = 0; i < run->mail.count; i++) {
         run->mail.copies[i].is_paired &= run->mail.leaving[i] == NULL;
     }
