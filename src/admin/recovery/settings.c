@@ -200,7 +200,7 @@ static bool is_in_scope(const struct ph_comparison *s, const struct ph_differenc
 
 /* Reports whether ITEM, of a store that a rollback has dropped, still counts. A grant or a password that it replaces ends without a
  * successor. Of the rows without a kind, the audit log and the notes of removals stay. */
-static bool outlasts_rollback(const struct ph_comparison *s, struct ph_difference *item)
+static bool still_counts(const struct ph_comparison *s, struct ph_difference *item)
 {
     if (item->kind == NULL || is_part_of_lockdown(s, item)) {
         return item->kind != NULL || only_rises(item) || strcmp(item->table, "auditLog") == 0;
@@ -497,7 +497,7 @@ static int decide_all(struct ph_comparison *s)
     }
     for (size_t i = 0; s->run->recovery->present != NULL && i < s->items.count; i++) {
         struct ph_difference *item = &s->items.items[i];
-        item->by_old = item->by_old && outlasts_rollback(s, item);
+        item->by_old = item->by_old && still_counts(s, item);
     }
     PH_TRY(decide_holders(s, "domains", true));
     PH_TRY(decide_holders(s, "user", false));
