@@ -199,7 +199,7 @@ static bool is_in_scope(const struct ph_comparison *s, const struct ph_differenc
 }
 
 /* Reports whether ITEM, of a store that a rollback has dropped, still counts. A grant or a password that it replaces ends without a
- * successor. Of the rows without a kind, the audit log and the notes of removals stay. */
+ * successor. A row without a kind counts only if it is an audit record or the note of a removal. */
 static bool still_counts(const struct ph_comparison *s, struct ph_difference *item)
 {
     if (item->kind == NULL || is_part_of_lockdown(s, item)) {
